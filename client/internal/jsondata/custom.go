@@ -16,24 +16,24 @@ import (
 var errPanic = errors.New("the decoder has panicked")
 
 // checkCustom finds the unknown fields and the generated defaults in a value of a type with its own methods for JSON.
-func (c *checker) checkCustom(t reflect.Type, text []byte) {
-	if !bytes.ContainsAny(text, "{[") {
+func (c *checker) checkCustom(s *shape, text []byte) {
+	if bytes.IndexByte(text, '{') < 0 && bytes.IndexByte(text, '[') < 0 {
 		return
 	}
-	first, err := readAs(t, text)
+	first, err := s.read(text)
 	if err != nil || bytes.Equal(first.written, text) { // the decoder of the whole payload reports the error
 		return
 	}
-	second, _ := readAs(t, text)
+	second, _ := s.read(text)
 	path, isVarying := first.difference(second)
 	if isVarying && !bytes.Equal(first.written, second.written) {
-		c.varying = &VaryingError{Part: t.Name() + path}
+		c.varying = &VaryingError{Part: s.custom.Name() + path}
 		return
 	}
 	stored := treeOf(text)
 	reread := func() (reading, error) {
 		text, _ := json.Marshal(stored) // it has come from JSON
-		return readAs(t, text)
+		return s.read(text)
 	}
 	original := first
 	isNoticed := func() bool {
@@ -91,15 +91,32 @@ type reading struct {
 	written []byte
 }
 
-func readAs(t reflect.Type, text []byte) (r reading, err error) {
+func (s *shape) read(text []byte) (r reading, err error) {
 	defer func() { _ = recover() }() // the program's methods may not expect otherValue
-	r.data = reflect.New(t).Elem()
+	r.data = reflect.New(s.custom).Elem()
 	err = errPanic
-	err = json.Unmarshal(text, r.data.Addr().Interface())
+	err = s.unmarshal(text, r.data.Addr().Interface())
 	if err == nil {
-		r.written, _ = json.Marshal(r.data.Addr().Interface())
+		r.written = s.writeBack(r.data.Addr().Interface(), text)
 	}
 	return r, err
+}
+
+// writeBack returns the JSON of data that was read from a text. If an encoder returns that very text, encoding/json
+// need not scan it.
+func (s *shape) writeBack(data any, text []byte) []byte {
+	if encoder, ok := data.(json.Marshaler); ok && s.hasMethodsOfV1 {
+		written, err := encoder.MarshalJSON()
+		if err != nil || len(written) == 0 {
+			return nil
+		}
+		if bytes.Equal(written, text) {
+			return text
+		}
+		data = json.RawMessage(written)
+	}
+	written, _ := json.Marshal(data)
+	return written
 }
 
 func (r reading) difference(other reading) (path string, differs bool) {

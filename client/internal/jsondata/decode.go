@@ -2,6 +2,7 @@ package jsondata
 
 import (
 	"bytes"
+	"encoding"
 	"encoding/json"
 	"reflect"
 	"regexp"
@@ -21,8 +22,8 @@ func isPlain(t reflect.Type, fields []field) bool {
 }
 
 // decode checks the next value while it stores it in a zero value, which saves the second pass that the check would
-// need. It leaves all but plain structs, slices, texts and whole numbers to encoding/json. It reports false for
-// anything unusual, such as a field that is missing or repeated.
+// need. It leaves all but plain structs, slices and scalars to encoding/json. It reports false for anything
+// unusual, such as a field that is missing or repeated.
 func (c *checker) decode(s *shape, into reflect.Value) bool {
 	switch first := c.peek(); {
 	case s.isPointer && first != 'n':
@@ -34,7 +35,7 @@ func (c *checker) decode(s *shape, into reflect.Value) bool {
 		return c.decodeElements(s.element, into)
 	}
 	start := c.at
-	return c.check(s) == nil && set(into, s.basic, c.text[start:c.at])
+	return c.check(s) == nil && s.set(into, c.text[start:c.at])
 }
 
 func (c *checker) decodeFields(fields []field, into reflect.Value) bool {
@@ -72,16 +73,47 @@ func (c *checker) decodeElements(element *shape, into reflect.Value) bool {
 	return true
 }
 
-func set(v reflect.Value, basic reflect.Kind, value []byte) bool {
+// set stores a valid value of JSON.
+func (s *shape) set(v reflect.Value, value []byte) bool {
 	switch {
-	case basic == reflect.String && value[0] == '"' && bytes.IndexByte(value, '\\') < 0 &&
-		v.Type() != reflect.TypeFor[json.Number]():
+	case s.basic == reflect.Invalid:
+	case s.basic == reflect.String && isPlainText(value) && v.Type() != reflect.TypeFor[json.Number]():
 		v.SetString(string(value[1 : len(value)-1]))
 		return true
-	case basic == reflect.Int || basic == reflect.Int64:
+	case s.basic == reflect.Bool:
+		v.SetBool(value[0] == 't')
+		return value[0] == 't' || value[0] == 'f'
+	case v.CanInt():
 		n, err := strconv.ParseInt(string(value), 10, v.Type().Bits())
 		v.SetInt(n)
 		return err == nil
+	case v.CanUint():
+		n, err := strconv.ParseUint(string(value), 10, v.Type().Bits())
+		v.SetUint(n)
+		return err == nil
+	case v.CanFloat():
+		n, err := strconv.ParseFloat(string(value), v.Type().Bits())
+		v.SetFloat(n)
+		return err == nil
 	}
-	return json.Unmarshal(value, v.Addr().Interface()) == nil
+	return s.unmarshal(value, v.Addr().Interface()) == nil
+}
+
+// isPlainText reports whether a value of JSON is a string without escapes.
+func isPlainText(value []byte) bool { return value[0] == '"' && bytes.IndexByte(value, '\\') < 0 }
+
+// unmarshal is json.Unmarshal for a valid value without white space around it. It calls the type's own method itself,
+// because encoding/json would first scan the value twice.
+func (s *shape) unmarshal(value []byte, pointer any) error {
+	if s.hasMethodsOfV1 && value[0] != 'n' {
+		switch decoder := pointer.(type) {
+		case json.Unmarshaler:
+			return decoder.UnmarshalJSON(value)
+		case encoding.TextUnmarshaler:
+			if isPlainText(value) {
+				return decoder.UnmarshalText(value[1 : len(value)-1])
+			}
+		}
+	}
+	return json.Unmarshal(value, pointer)
 }

@@ -2,6 +2,7 @@ package jsondata
 
 import (
 	"encoding/json"
+	"net/netip"
 	"reflect"
 	"testing"
 	"time"
@@ -22,6 +23,10 @@ type sample struct {
 	At     time.Time       `json:"at,omitzero"`
 	Digits json.Number     `json:"digits,omitempty"`
 	Raw    json.RawMessage
+	Paid   bool       `json:"paid,omitempty"`
+	Age    uint8      `json:"age,omitempty"`
+	Ratio  float32    `json:"ratio,omitempty"`
+	Host   netip.Addr `json:"host,omitzero"`
 }
 
 const usualData = `{"lines":[{"text":"tü","count":12,"x":1}],"first":{"text":"\n","count":-1},"small":-3,` +
@@ -51,6 +56,9 @@ func FuzzDecode(f *testing.F) {
 		usualData, `{"lines":null,"first":null}`, `{"lines":[],"small":128}`, `{"lines":[null]}`, `{}`,
 		`{"lines":[{"text":null,"count":1}]}`, `{"lines":[{"text":"a","count":9223372036854775808}]}`,
 		`{"lines":[],"first":{"text":"a","count":1},"FIRST":{"text":"b","count":2,"count":null}}`,
+		`{"lines":[],"paid":true,"age":255,"ratio":3.4e38,"host":"::1","weight":-0.0}`,
+		`{"lines":[],"paid":false,"age":0,"ratio":1e-50,"host":"\u003a:1"}`, `{"lines":[],"paid":1}`,
+		`{"lines":[],"paid":"true"}`, `{"lines":[],"age":"1"}`, `{"lines":[],"ratio":"NaN"}`, `{"lines":[],"host":7}`,
 	} {
 		f.Add(seed)
 	}

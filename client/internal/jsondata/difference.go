@@ -14,6 +14,10 @@ import (
 // Difference returns the first part in which two results of a reader differ, as in "data.Lines[].Cents", or "". The
 // path quotes nothing but the type's own names.
 func Difference[T any](a, b T) string {
+	// The quicker comparison looks at all memory, which other goroutines may change in a type with its own encoder.
+	if s, err := shapeFor(reflect.TypeFor[T]()); err == nil && s.isLossless && reflect.DeepEqual(&a, &b) {
+		return ""
+	}
 	if path, differs := differenceEitherWay(reflect.ValueOf(&a).Elem(), reflect.ValueOf(&b).Elem()); differs {
 		return "data" + path
 	}
@@ -114,26 +118,51 @@ func (c comparison) compareParts(a, b reflect.Value) (path string, differs bool)
 // compareFields does not look into memory that other goroutines may change: that of a type with a lock and an encoder,
 // and that behind a field with the tag "-".
 func (c comparison) compareFields(a, b reflect.Value) (path string, differs bool) {
-	if a.CanConvert(timeType) { // its fields have the monotonic clock, which JSON leaves out
+	record := recordOf(a.Type())
+	if record.isTime { // its fields have the monotonic clock, which JSON leaves out
 		return "", !isSameTime(*(*time.Time)(a.Addr().UnsafePointer()), *(*time.Time)(b.Addr().UnsafePointer()))
 	}
-	if hasLock(a) && encodesItself(a.Type()) {
-		return "", false
-	}
-	for i := range a.NumField() {
-		field := a.Type().Field(i)
+	for i, field := range record.fields {
 		switch {
-		case slices.Contains(c.unstored, field.Name):
-		case field.Tag.Get("json") == "-":
+		case slices.Contains(c.unstored, field.name):
+		case field.isLeftOut:
 			path, differs = "", !a.Field(i).IsZero() && b.Field(i).IsZero()
 		default:
 			path, differs = c.compare(a.Field(i), b.Field(i))
 		}
 		if differs {
-			return "." + field.Name + path, true
+			return "." + field.name + path, true
 		}
 	}
 	return "", false
+}
+
+// A record is what a comparison needs to know of a struct type.
+type record struct {
+	isTime bool
+	fields []recordField // none if the type has a lock and an encoder
+}
+
+type recordField struct {
+	name      string
+	isLeftOut bool // by the tag "-"
+}
+
+// records has a *record for each reflect.Type, because reflection on fields takes longer than comparing them.
+var records sync.Map
+
+func recordOf(t reflect.Type) *record {
+	if known, ok := records.Load(t); ok {
+		return known.(*record)
+	}
+	r := &record{isTime: t.ConvertibleTo(timeType)}
+	if !hasLock(t) || !encodesItself(t) {
+		for f := range t.Fields() {
+			r.fields = append(r.fields, recordField{f.Name, f.Tag.Get("json") == "-"})
+		}
+	}
+	records.Store(t, r)
+	return r
 }
 
 func (c comparison) compareMaps(a, b reflect.Value) (path string, differs bool) {
@@ -201,9 +230,9 @@ func saysEqual(a, b reflect.Value) bool {
 	return false
 }
 
-func hasLock(record reflect.Value) bool {
-	for i := range record.NumField() {
-		t := withoutPointer(record.Field(i).Type())
+func hasLock(record reflect.Type) bool {
+	for f := range record.Fields() {
+		t := withoutPointer(f.Type)
 		if t == reflect.TypeFor[sync.Mutex]() || t == reflect.TypeFor[sync.RWMutex]() {
 			return true
 		}

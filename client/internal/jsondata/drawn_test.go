@@ -107,8 +107,9 @@ func TestDrawnTypes_ComeBackOrAreRefused(t *testing.T) {
 			outcomes["refused"]++
 		default:
 			outcomes[fmt.Sprint("lossless ", s.isLossless)]++
-			_, err := s.decode(payload, nil, read)
-			if err != nil || !reflect.DeepEqual(read.Elem().Interface(), data.Interface()) {
+			unknownOfReader, err := s.decode(payload, nil, read)
+			if err != nil || len(unknownOfReader) != len(unknown) ||
+				!reflect.DeepEqual(read.Elem().Interface(), data.Interface()) {
 				t.Fatalf("seed %d: %#v is stored as %s, and read as %#v, %v", seed, data, payload, read.Elem(), err)
 			}
 		}

@@ -66,12 +66,18 @@ func (s *shape) encode(data reflect.Value, unstored, unread []string) (payload [
 	}
 	if !s.isLossless || s.hasTimes && hasOffsetWithSeconds(data) {
 		decoded := reflect.New(data.Type())
-		if err := unmarshal(payload, decoded.Interface()); err != nil {
+		if !utf8.Valid(payload) { // an encoder of the program may write any bytes
+			return nil, nil, errNoUTF8
+		}
+		if err := s.unmarshal(payload, decoded.Interface()); err != nil {
 			return nil, nil, err
 		}
 		if path, differs := newComparison(unstored).compare(data, decoded.Elem()); differs {
 			return nil, nil, &ChangedError{path}
 		}
+	}
+	if s.isLossless && s.isAllPlain && !bytes.Contains(payload, []byte("null")) {
+		return payload, nil, nil // the declaration shows that each field is there once, under its name
 	}
 	found, err := s.check(payload, unread)
 	if err != nil {
@@ -212,13 +218,13 @@ func (c *checker) check(s *shape) *MissingError {
 func (c *checker) checkCustomValue(s *shape) *MissingError {
 	start, known := c.at, len(c.unknown)
 	if s.kind != reflect.Struct || c.peek() != '{' {
-		c.checkCustom(s.custom, c.value())
+		c.checkCustom(s, c.value())
 		return nil
 	}
 	missing := c.checkFields(s.fields)
 	if missing == nil && len(c.unknown) > known {
 		c.unknown = c.unknown[:known]
-		c.checkCustom(s.custom, c.text[start:c.at])
+		c.checkCustom(s, c.text[start:c.at])
 	}
 	return missing
 }

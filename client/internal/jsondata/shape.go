@@ -24,9 +24,12 @@ type shape struct {
 	isOptional bool   // null stands for a value of the type, so a field may also be missing
 	empty      string // what replaces the null that encoding/json writes for a nil slice or map
 
+	hasMethodsOfV1 bool // of a custom type: it has no method of encoding/json/v2, which would come first
+
 	// These are set only in the shape of the whole type.
 	isLossless bool // see lossProof
 	hasTimes   bool
+	isAllPlain bool // each of its structs is plain
 }
 
 type field struct {
@@ -51,6 +54,7 @@ func shapeFor(t reflect.Type) (*shape, error) {
 		result.shape, result.err = parts.shapeOf(t)
 		result.shape.isLossless = lossProof{}.isLossless(t)
 		result.shape.hasTimes = parts[timeType] != nil
+		result.shape.isAllPlain = parts.areAllPlain()
 		known, _ = shapes.LoadOrStore(t, &result)
 	}
 	result := known.(*shapeResult)
@@ -59,6 +63,15 @@ func shapeFor(t reflect.Type) (*shape, error) {
 
 // A shapeBuilder has the shapes that are begun, because a type may contain itself.
 type shapeBuilder map[reflect.Type]*shape
+
+func (b shapeBuilder) areAllPlain() bool {
+	for _, s := range b {
+		if s.kind == reflect.Struct && !s.isPlain {
+			return false
+		}
+	}
+	return true
+}
 
 func (b shapeBuilder) shapeOf(t reflect.Type) (s *shape, err error) {
 	if begun := b[t]; begun != nil {
@@ -99,6 +112,7 @@ func (b shapeBuilder) shapeOf(t reflect.Type) (s *shape, err error) {
 	default:
 		s.basic = kind
 	}
+	s.hasMethodsOfV1 = s.custom != nil && !hasMethodOfV2(t)
 	return s, err
 }
 
@@ -121,6 +135,11 @@ func encodesItself(t reflect.Type) bool {
 	pointer := reflect.PointerTo(t)
 	return pointer.Implements(reflect.TypeFor[json.Marshaler]()) || isOfV2(pointer.MethodByName("MarshalJSONTo")) ||
 		pointer.Implements(reflect.TypeFor[encoding.TextMarshaler]())
+}
+
+func hasMethodOfV2(t reflect.Type) bool {
+	pointer := reflect.PointerTo(t)
+	return isOfV2(pointer.MethodByName("MarshalJSONTo")) || isOfV2(pointer.MethodByName("UnmarshalJSONFrom"))
 }
 
 // isOfV2 reports whether a method is one of encoding/json/v2, which encoding/json also calls from Go 1.27 on. Go 1.26
