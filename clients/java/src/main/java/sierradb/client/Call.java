@@ -81,6 +81,9 @@ final class Call {
     private Duration firstContact;
     private Deadline deadline;
     private Connection tried; // by the last try, or null if that has got none
+    private boolean sent; // the last try may have reached its node
+    private boolean hasTurn;
+    private boolean mayShare;
     private boolean uncertain;
     private boolean uncertainAtLeader;
 
@@ -110,26 +113,35 @@ final class Call {
 
     /** Runs an append, which first goes to the leader for its partition key if the pool has a link to that node. */
     Reply runAppend(String key) {
-        return inTurn(() -> pool.leaderOf(key).flatMap(link -> attemptAtLeader(link, exchange)).orElseGet(this::retry));
+        mayShare = command.isSmall();
+        return inTurn(() -> pool.leaderOf(key).flatMap(this::attemptAtLeader).orElseGet(this::retry));
     }
 
     /** Runs a read, which first goes over a link if there is one. */
     Reply runRead(Optional<Leaders.Link> link) {
-        return inTurn(() -> link.flatMap(to -> attemptAtLeader(to, Connection::readWithTick)).orElseGet(this::retry));
+        mayShare = command.isSmall();
+        return inTurn(() -> link.flatMap(this::attemptAtLeader).orElseGet(this::retry));
     }
 
     private Reply inTurn(Supplier<Reply> tries) {
         deadline = Deadline.after(patience);
-        try {
-            pool.beginTurn(deadline);
-        } catch (InterruptedException e) {
-            throw SierraException.interrupted(e);
-        }
+        beginTurn(deadline);
         try {
             return tries.get();
         } finally {
-            pool.endTurn();
+            if (hasTurn) {
+                pool.endTurn();
+            }
             pool.outage().compareAndSet(this, null);
+        }
+    }
+
+    private void beginTurn(Deadline until) {
+        try {
+            pool.beginTurn(until);
+            hasTurn = true;
+        } catch (InterruptedException e) {
+            throw SierraException.interrupted(e);
         }
     }
 
@@ -142,25 +154,19 @@ final class Call {
      * Returns nothing if the command has to take the usual way, which event ids make safe. That includes a refusal
      * such as WRONGVER, which tells of an event but has no tick.
      */
-    private Optional<Reply> attemptAtLeader(Leaders.Link link, Exchange how) {
-        Connection connection = null;
+    private Optional<Reply> attemptAtLeader(Leaders.Link link) {
         try {
-            connection = link.take();
-            return Optional.of(how.exchange(connection, command, Leaders.PATIENCE_MILLIS));
+            return Optional.of(attempt(link, kind != Kind.APPEND, Leaders.PATIENCE_MILLIS));
         } catch (SierraException e) {
-            uncertainAtLeader = connection != null && UNCERTAIN.contains(e.code());
+            uncertainAtLeader = sent && UNCERTAIN.contains(e.code());
             if (e.is(INTERRUPTED)) {
                 throw e;
             }
-            if (connection == null || FAIL_OVER.contains(e.code()) || REFUSALS.contains(e.code())) {
+            if (tried == null || FAIL_OVER.contains(e.code()) || REFUSALS.contains(e.code())) {
                 link.drop();
             }
             deadline = Deadline.after(patience);
             return Optional.empty();
-        } finally {
-            if (connection != null) {
-                link.giveBack(connection);
-            }
         }
     }
 
@@ -168,10 +174,15 @@ final class Call {
         Deadline contact = Deadline.after(firstContact);
         long pause = 10;
         for (long tries = 1;; tries++) {
+            if (!hasTurn) { // the pipeline may have used up the patience, through no fault of this call
+                beginTurn(Deadline.after(Duration.ofMillis(TIMEOUT_MIN_MILLIS)).orLater(deadline));
+            }
             long generation = pool.generation();
             try {
-                return attempt(generation);
+                return attempt(pool.lender(generation), false, timeoutMillis());
             } catch (SierraException e) {
+                uncertain |= sent && UNCERTAIN.contains(e.code());
+                mayShare = false; // so that what has failed one pipeline can't fail each try of this call
                 pool.checkOpen();
                 if (e.is(INTERRUPTED)) {
                     throw e;
@@ -190,30 +201,51 @@ final class Call {
         }
     }
 
-    private Reply attempt(long generation) {
-        int timeout = timeoutMillis();
+    private Reply attempt(Lender lender, boolean asksForTick, int timeout) {
         tried = null;
-        Connection connection = pool.take(generation, timeout);
+        sent = false;
+        if (!mayShare) {
+            return attemptAlone(lender, asksForTick, timeout);
+        }
+        Pipelines pipelines = lender.pipelines(kind == Kind.APPEND);
+        Attempt shared = new Attempt(command, asksForTick, timeout);
+        Pipelines.Place place = pipelines.enter(shared, lender, pool::endTurn);
+        if (place == Pipelines.Place.ALONE) {
+            try {
+                return attemptAlone(lender, asksForTick, timeout);
+            } finally {
+                pipelines.endAlone();
+            }
+        }
+        hasTurn = false; // a turn stands for a connection, so a pipeline keeps only that of its first call
+        if (place == Pipelines.Place.JOINED) {
+            pool.endTurn();
+        }
+        try {
+            return shared.await();
+        } finally {
+            tried = shared.connection();
+            sent = shared.mayBeSent();
+        }
+    }
+
+    private Reply attemptAlone(Lender lender, boolean asksForTick, int timeout) {
+        Connection connection = lender.take(timeout);
         tried = connection;
-        boolean sent = false;
         boolean isRaw = kind == Kind.AT_MOST_ONCE || kind == Kind.RAW_REPEATABLE;
-        boolean isSpent = isRaw && STATEFUL.contains(command.name());
         try {
             if (kind == Kind.AT_MOST_ONCE || (isRaw && connection.usesTicks())) {
                 // An idle connection may have broken unnoticed. And the command may be an append, which names no tick.
                 connection.exchange(connection.usesTicks() ? Ticks.request() : new Command("PING"), timeout);
             }
             sent = true;
-            return exchange.exchange(connection, command, timeout);
-        } catch (SierraException e) {
-            uncertain |= sent && UNCERTAIN.contains(e.code());
-            isSpent |= e.isFull(); // an admin is refused only after the login
-            throw e;
+            return asksForTick ? connection.readWithTick(command, timeout)
+                    : exchange.exchange(connection, command, timeout);
         } finally {
-            if (isSpent) {
+            if (isRaw && STATEFUL.contains(command.name())) {
                 pool.discard(connection);
             } else {
-                pool.giveBack(pool.node(generation), connection);
+                lender.giveBack(connection);
             }
         }
     }

@@ -10,6 +10,9 @@ import java.util.Objects;
 
 /** The words of a request. */
 final class Command {
+    private static final int WORD_FRAMING = 16;
+    private static final int SMALL_BYTES = 8 << 10;
+
     private final List<byte[]> words = new ArrayList<>();
     private int blockMillis;
     private boolean takesTick;
@@ -112,6 +115,20 @@ final class Command {
 
     List<byte[]> words() {
         return words;
+    }
+
+    /** Returns the bytes that a node counts for its limit. */
+    long size() {
+        long size = 0;
+        for (byte[] word : words) {
+            size += word.length + WORD_FRAMING;
+        }
+        return size;
+    }
+
+    /** Returns whether the command fits a socket's buffer, so that writing it neither blocks nor delays others. */
+    boolean isSmall() {
+        return size() <= SMALL_BYTES;
     }
 
     /** Returns as much of a text as fits into a number of bytes of UTF-8. */

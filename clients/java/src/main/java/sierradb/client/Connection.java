@@ -1,7 +1,5 @@
 package sierradb.client;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
-
 import java.io.IOException;
 import java.lang.System.Logger.Level;
 import java.net.InetAddress;
@@ -12,6 +10,7 @@ import java.net.UnknownHostException;
 import java.security.GeneralSecurityException;
 import java.security.cert.CertificateException;
 import java.util.List;
+import java.util.OptionalLong;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.ReentrantLock;
@@ -19,23 +18,26 @@ import java.util.regex.Pattern;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLParameters;
 import javax.net.ssl.SSLSocket;
-import redis.clients.jedis.exceptions.JedisConnectionException;
-import redis.clients.jedis.exceptions.JedisDataException;
 
 /**
- * A connection to one node, for one command at a time. Any thread may ping or close it.
- *
- * <p>This is the only class that uses Jedis, and it uses only the part that is the same in Jedis 5 to 8.
+ * A connection to one node. It either exchanges one command at a time, or belongs to a {@link Pipeline}, in which one
+ * thread writes while another reads. Any thread may close it, and may ping it outside a pipeline.
  */
 final class Connection {
     private static final int CONNECT_MILLIS = 3000;
     private static final int CONNECT_MIN_MILLIS = 1000;
-    // A command of this size fits the socket's buffer, so writing it never blocks.
-    private static final int UNBLOCKED_BYTES = 8 << 10;
     private static final int DRAIN_MAX_MILLIS = 60_000;
-    private static final int WORD_FRAMING = 16;
     // Such a server lacks options and fields on which the client relies.
     private static final Pattern TOO_OLD = Pattern.compile("^0\\.(\\d|10)\\.");
+
+    /**
+     * A command in the form that this connection sends.
+     *
+     * @param namedTick is empty unless the command has AFTER_TICK, and so gets a tick in its reply
+     * @param asksForTick whether ETICK follows the command
+     */
+    record Request(Command command, OptionalLong namedTick, boolean asksForTick) {
+    }
 
     private final Host host;
     private final Address address;
@@ -46,6 +48,7 @@ final class Connection {
     private int unreadPings;
     private volatile TimedSocket socket = new TimedSocket(this::close);
     private volatile boolean closed;
+    private volatile boolean isRefused;
     private InetAddress ip;
     private Wire wire;
     private String nodeId = "";
@@ -157,23 +160,8 @@ final class Connection {
     }
 
     /** Sends a command and returns its reply. After an error other than a reply, the connection is closed. */
-    Reply exchange(Command given, int timeoutMillis) {
-        Command command = isOfLastRelease ? given.forLastRelease() : given;
-        boolean gotTick = false;
-        try {
-            if (!usesTicks || !command.takesTick()) {
-                return transmit(command, false, timeoutMillis);
-            }
-            long named = ticks.highest();
-            Reply reply = transmit(command.afterTick(named), false, timeoutMillis);
-            ticks.note(named, reply.get("tick").numberOr(named));
-            gotTick = true;
-            return reply;
-        } finally {
-            if (!gotTick) {
-                ticks.noteReceived();
-            }
-        }
+    Reply exchange(Command command, int timeoutMillis) {
+        return transmit(prepare(command, false), timeoutMillis);
     }
 
     /**
@@ -181,57 +169,121 @@ final class Connection {
      * that were read, and costs no round trip.
      */
     Reply readWithTick(Command command, int timeoutMillis) {
-        return transmit(command, true, timeoutMillis);
+        return transmit(prepare(command, true), timeoutMillis);
     }
 
-    private Reply transmit(Command command, boolean asksForTick, int timeoutMillis) {
-        List<byte[]> words = command.words();
-        long size = checkSize(words);
-        boolean answered = false;
+    /** Adapts a command to the node, or refuses it. */
+    Request prepare(Command given, boolean asksForTick) {
+        Command command = isOfLastRelease ? given.forLastRelease() : given;
+        OptionalLong named = OptionalLong.empty();
+        if (usesTicks && command.takesTick()) {
+            named = OptionalLong.of(ticks.highest());
+            command = command.afterTick(named.getAsLong());
+        }
+        checkSize(command);
+        return new Request(command, named, asksForTick);
+    }
+
+    private Reply transmit(Request request, int timeoutMillis) {
         inUse.lock();
         try {
-            socket.setSoTimeout(timeoutMillis + command.blockMillis());
+            long drainMillis = 0;
+            if (request.command().isSmall()) {
+                write(request);
+                flush();
+            } else {
+                drainMillis = writeLarge(request, timeoutMillis);
+            }
+            return read(request, timeoutMillis + (int) drainMillis);
+        } finally {
+            inUse.unlock();
+        }
+    }
+
+    /** Returns how long the end of the command may stay in buffers, which a slow link takes a while to drain. */
+    private long writeLarge(Request request, int timeoutMillis) {
+        long began = System.nanoTime();
+        socket.setWriteTimeout(timeoutMillis);
+        write(request);
+        flush();
+        socket.setWriteTimeout(0);
+        return Math.min(TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - began), DRAIN_MAX_MILLIS);
+    }
+
+    /** Adds a request to the buffer. After an error, the connection is closed. */
+    void write(Request request) {
+        boolean isWritten = false;
+        try {
+            wire.write(request.command().words());
+            if (request.asksForTick()) {
+                wire.write(new Command("ETICK").words());
+            }
+            isWritten = true;
+        } catch (IOException e) {
+            throw lost(e);
+        } finally {
+            if (!isWritten) {
+                close();
+            }
+        }
+    }
+
+    void flush() {
+        try {
+            wire.flush();
+        } catch (IOException e) {
+            close();
+            throw lost(e);
+        }
+    }
+
+    /** Returns the reply to the oldest request. After an error other than a reply, the connection is closed. */
+    Reply read(Request request, int timeoutMillis) {
+        boolean gotTick = false;
+        try {
+            Reply reply = readReply(request.asksForTick(), timeoutMillis + request.command().blockMillis());
+            request.namedTick().ifPresent(named -> ticks.note(named, reply.get("tick").numberOr(named)));
+            gotTick = request.namedTick().isPresent();
+            return reply;
+        } finally {
+            if (!gotTick && !request.asksForTick()) {
+                ticks.noteReceived();
+            }
+        }
+    }
+
+    private Reply readReply(boolean asksForTick, int timeoutMillis) {
+        boolean answered = false;
+        try {
+            socket.setSoTimeout(timeoutMillis);
             readPings();
             if (asksForTick) {
-                wire.buffer(words);
-                wire.send(new Command("ETICK").words());
                 unreadPings++; // if the read is refused, the tick is skipped like the reply to a PING
-            } else if (size > UNBLOCKED_BYTES) {
-                writeLarge(words, timeoutMillis);
-            } else {
-                wire.send(words);
             }
-            Reply reply = new Reply(wire.getOne());
+            Reply reply = wire.read();
             if (asksForTick) {
                 unreadPings--;
-                ticks.note(0, new Reply(wire.getOne()).get("tick").number());
+                ticks.note(0, wire.read().get("tick").number());
             }
             answered = true;
             hasServed = true;
             return reply;
-        } catch (JedisDataException e) {
+        } catch (SierraException e) {
             answered = !e.getMessage().startsWith("ERR Protocol error");
-            throw SierraException.fromReply(decoded(e.getMessage()));
-        } catch (IOException | JedisConnectionException e) {
+            isRefused |= e.isFull();
+            throw e;
+        } catch (IOException e) {
             throw lost(e);
         } finally {
-            inUse.unlock();
             if (!answered) {
                 close();
             }
         }
     }
 
-    /** Jedis makes a character of each byte of an error, and extends its sign. */
-    private static String decoded(String error) {
-        byte[] bytes = new byte[error.length()];
-        for (int i = 0; i < bytes.length; i++) {
-            bytes[i] = (byte) error.charAt(i);
-            if ((char) bytes[i] != error.charAt(i)) { // this release of Jedis has decoded the text
-                return error;
-            }
-        }
-        return new String(bytes, UTF_8);
+    /** Returns whether the node has no room for this connection. It tells an admin so only after the login. */
+    boolean isRefused() {
+        return isRefused;
     }
 
     /** Sends PING unless a command is under way. To wait for the reply could time out, and close the connection. */
@@ -241,55 +293,42 @@ final class Connection {
         }
         try {
             if (hasServed && !closed) {
-                wire.send(new Command("PING").words());
+                wire.write(new Command("PING").words());
+                wire.flush();
                 unreadPings++;
             }
-        } catch (JedisConnectionException e) {
+        } catch (IOException e) {
             close();
         } finally {
             inUse.unlock();
         }
     }
 
-    private void readPings() {
+    private void readPings() throws IOException {
         for (; unreadPings > 0; unreadPings--) {
             try {
-                wire.getOne();
-            } catch (JedisDataException e) {
+                wire.read();
+            } catch (SierraException e) {
                 SierraDB.LOG.log(Level.DEBUG, "node " + address + " has refused a PING", e);
             }
         }
     }
 
     /** A node closes the connection after a command that is too large, which would look like an unknown outcome. */
-    private long checkSize(List<byte[]> words) {
-        long size = 0;
-        for (byte[] word : words) {
+    private void checkSize(Command command) {
+        for (byte[] word : command.words()) {
             if (word.length > argumentMax) {
                 throw new SierraException(SierraException.TOOLARGE,
                         "an argument has " + word.length + " bytes, and the node accepts " + argumentMax);
             }
-            size += word.length + WORD_FRAMING;
         }
-        if (size > commandMax) {
+        if (command.size() > commandMax) {
             throw new SierraException(SierraException.TOOLARGE,
-                    "the command has " + size + " bytes, and the node accepts " + commandMax);
+                    "the command has " + command.size() + " bytes, and the node accepts " + commandMax);
         }
-        return size;
     }
 
-    private void writeLarge(List<byte[]> words, int timeoutMillis) throws IOException {
-        long began = System.nanoTime();
-        socket.setWriteTimeout(timeoutMillis);
-        wire.send(words);
-        socket.setWriteTimeout(0);
-        // The end of the command is still in buffers. If the link is slow, they take a while to drain, too.
-        long took = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - began);
-        socket.setSoTimeout(socket.getSoTimeout() + (int) Math.min(took, DRAIN_MAX_MILLIS));
-    }
-
-    private SierraException lost(Exception e) {
-        Throwable cause = e instanceof JedisConnectionException && e.getCause() != null ? e.getCause() : e;
+    private SierraException lost(Exception cause) {
         // An interrupt closes the socket on which a virtual thread waits, which says nothing about the node.
         if (Thread.currentThread().isInterrupted()) {
             return SierraException.interrupted(cause);
@@ -311,22 +350,6 @@ final class Connection {
             socket.close();
         } catch (IOException e) {
             SierraDB.LOG.log(Level.DEBUG, "closing the connection to " + address, e);
-        }
-    }
-
-    /** The protocol of Jedis on a socket that is connected already, without a greeting or retries of its own. */
-    private static final class Wire extends redis.clients.jedis.Connection {
-        Wire(Socket connected) {
-            super(() -> connected);
-        }
-
-        void buffer(List<byte[]> words) {
-            sendCommand(() -> words.get(0), words.subList(1, words.size()).toArray(byte[][]::new));
-        }
-
-        void send(List<byte[]> words) {
-            buffer(words);
-            flush();
         }
     }
 }

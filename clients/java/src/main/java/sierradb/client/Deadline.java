@@ -18,6 +18,10 @@ record Deadline(long nanos) {
         return nanos - System.nanoTime();
     }
 
+    Deadline orLater(Deadline other) {
+        return other.nanos - nanos > 0 ? other : this;
+    }
+
     boolean passed() {
         return nanosLeft() <= 0;
     }

@@ -73,12 +73,12 @@ final class Decisions {
             throw SierraException.invalid("last must be at least 1, got " + count);
         }
         List<String> filter = filter().words();
-        Reply page = pool.call(new Command("EPSCAN", key, "+", "-", filter, "COUNT", Math.min(count, Paged.PAGE)));
+        Reply page = pool.read(new Command("EPSCAN", key, "+", "-", filter, "COUNT", Math.min(count, Paged.PAGE)));
         long end = page.get("next_sequence").number(); // later pages end earlier
         List<Event> events = new ArrayList<>(Events.ofPage(page, false));
         while (page.get("has_more").isTrue() && events.size() < count) {
             int wanted = Math.min(count - events.size(), Paged.PAGE);
-            page = pool.call(new Command("EPSCAN", key, page.get("next_start").number(), "-", filter, "COUNT", wanted));
+            page = pool.read(new Command("EPSCAN", key, page.get("next_start").number(), "-", filter, "COUNT", wanted));
             events.addAll(Events.ofPage(page, false));
         }
         Collections.reverse(events);

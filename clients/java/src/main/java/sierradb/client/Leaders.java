@@ -179,10 +179,12 @@ final class Leaders {
     }
 
     /** The connections to a node that has been reached at an address. */
-    final class Link {
+    final class Link implements Lender {
         private final String id;
         private final Host host;
         private final Idle idle = new Idle(Idle.LIFETIME, 0, pool::discard);
+        private final Pipelines appends = new Pipelines();
+        private final Pipelines reads = new Pipelines();
         private boolean dropped; // guarded by this
 
         private Link(String id, Host host) {
@@ -190,12 +192,18 @@ final class Leaders {
             this.host = host;
         }
 
-        Connection take() {
+        @Override
+        public Pipelines pipelines(boolean forAppends) {
+            return forAppends ? appends : reads;
+        }
+
+        @Override
+        public Connection take(int timeoutMillis) {
             Connection unused = idle.take();
             if (unused != null) {
                 return unused;
             }
-            Connection connection = pool.connect(host, PATIENCE_MILLIS);
+            Connection connection = pool.connect(host, timeoutMillis);
             if (!connection.nodeId().equals(id)) {
                 pool.discard(connection);
                 throw new SierraException(SierraException.CONNECTION, "another node is at " + host.address() + " now");
@@ -203,8 +211,9 @@ final class Leaders {
             return connection;
         }
 
-        synchronized void giveBack(Connection connection) {
-            if (dropped || connection.isClosed()) {
+        @Override
+        public synchronized void giveBack(Connection connection) {
+            if (dropped || connection.isClosed() || connection.isRefused()) {
                 pool.discard(connection);
             } else {
                 idle.put(connection);

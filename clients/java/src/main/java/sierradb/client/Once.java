@@ -277,7 +277,7 @@ public final class Once {
     /** A user who may read only some streams gets NOPERM in place of null. */
     private Optional<Event> lookUp(UUID id, UUID key) {
         try {
-            return pool.call(new Command("EGET", id).option("PARTITION_KEY", key)).optional(Events::plain);
+            return pool.read(new Command("EGET", id).option("PARTITION_KEY", key)).optional(Events::plain);
         } catch (SierraException e) {
             if (e.is(SierraException.NOPERM)) {
                 return Optional.empty();

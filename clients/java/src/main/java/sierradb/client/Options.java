@@ -108,8 +108,9 @@ public final class Options {
     }
 
     /**
-     * Sets how many calls run at once, each on a connection; 64 by default. Further calls wait. Followers, workers and
-     * {@link Pages} have their own connections, which don't count.
+     * Sets how many connections the calls use at once; 64 by default. Further calls wait. Many concurrent reads share
+     * a few connections, and so do many small appends. Followers, workers and {@link Pages} have their own connections,
+     * which don't count.
      */
     public Options maxConnections(int count) {
         if (count < 1) {

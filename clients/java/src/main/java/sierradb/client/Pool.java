@@ -24,6 +24,24 @@ final class Pool {
     // The generation of the connections to the leaders, which no other call can use.
     private static final long ROUTED = -1;
 
+    /** Lends the connections of one generation. */
+    private record Current(Pool pool, long generation) implements Lender {
+        @Override
+        public Connection take(int timeoutMillis) {
+            return pool.take(generation, timeoutMillis);
+        }
+
+        @Override
+        public void giveBack(Connection connection) {
+            pool.giveBack(pool.node(generation), connection);
+        }
+
+        @Override
+        public Pipelines pipelines(boolean forAppends) {
+            return forAppends ? pool.appends : pool.reads;
+        }
+    }
+
     private final Pool shared; // the pool of the client's calls, which may be this one
     private final List<Host> hosts;
     private final Options options;
@@ -32,6 +50,8 @@ final class Pool {
     private final AtomicLong generation; // shared by all pools of a client
     private final Semaphore turns;
     private final List<Idle> idle = new ArrayList<>();
+    private final Pipelines appends = new Pipelines();
+    private final Pipelines reads = new Pipelines();
     private final Set<Connection> open = ConcurrentHashMap.newKeySet();
     private final Set<Connection> leasing = ConcurrentHashMap.newKeySet();
     private final CountDownLatch stopped = new CountDownLatch(1);
@@ -75,10 +95,15 @@ final class Pool {
         return new Call(this, command, Call.Kind.REPEATABLE).run();
     }
 
+    /** Sends a command that reads one partition or one event, and never blocks. It may share a connection. */
+    Reply read(Command command) {
+        return new Call(this, command, Call.Kind.REPEATABLE).runRead(Optional.empty());
+    }
+
     /** Sends a command that reads one stream, to a node that has the stream if the client routes its reads. */
     Reply read(StreamId stream, Command command) {
         if (!options.routesReads() || closed) {
-            return call(command);
+            return read(command);
         }
         return new Call(this, command, Call.Kind.REPEATABLE).runRead(leaders.linkForRead(stream));
     }
@@ -218,6 +243,10 @@ final class Pool {
         turns.release();
     }
 
+    Lender lender(long in) {
+        return new Current(this, in);
+    }
+
     Connection take(long in, int timeoutMillis) {
         checkOpen();
         for (Connection c = unused(in, timeoutMillis); c != null; c = unused(in, timeoutMillis)) {
@@ -289,7 +318,7 @@ final class Pool {
 
     /** Takes a connection back. If it has broken by itself, the idle ones to its node probably have, too. */
     void giveBack(int node, Connection connection) {
-        if (!connection.isClosed() && owesRoom.compareAndSet(true, false)) {
+        if (connection.isRefused() || (!connection.isClosed() && owesRoom.compareAndSet(true, false))) {
             discard(connection);
             return;
         }

@@ -43,7 +43,7 @@ final class Scan extends Paged<Event> {
         if (range.isBackwards() && !filter.isEmpty()) {
             throw SierraException.invalid("a partition can't be read backwards with a query");
         }
-        return new Scan(pool::call, range, Event::sequence, from -> range.isBackwards()
+        return new Scan(pool::read, range, Event::sequence, from -> range.isBackwards()
                 ? new Command("EPSCAN", partition, from, "-")
                 : new Command("EPREAD", partition, "FROM", from, filter).packed(false).withTrimmed(reportsTrims));
     }

@@ -219,7 +219,7 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
 
     /** Returns the event with an id, if there is one. */
     public Optional<Event> get(UUID id) {
-        return pool.call(new Command("EGET", id)).optional(Events::plain);
+        return pool.read(new Command("EGET", id)).optional(Events::plain);
     }
 
     /** Returns the version of a stream's last event, even if that was deleted, or nothing if it never had one. */
@@ -239,7 +239,7 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
 
     /** Returns the sequence of a partition's last event, or nothing if it never had one. */
     public OptionalLong sequence(Partition partition) {
-        return pool.call(new Command("EPSEQ", partition)).optionalNumber();
+        return pool.read(new Command("EPSEQ", partition)).optionalNumber();
     }
 
     /** Returns the streams whose ids begin with a prefix, in the order of their ids. */

@@ -31,7 +31,12 @@ final class FakeNode {
     }
 
     static void serve(Socket socket, Map<String, ?> hello, Script script) throws IOException, InterruptedException {
-        RedisInputStream in = new RedisInputStream(socket.getInputStream());
+        serve(socket, new RedisInputStream(socket.getInputStream()), hello, script);
+    }
+
+    /** Lets the script see in the input whether a further command has come. */
+    static void serve(Socket socket, RedisInputStream in, Map<String, ?> hello, Script script)
+            throws IOException, InterruptedException {
         while (true) {
             List<String> words = readCommand(in);
             String reply = words.get(0).equals("HELLO") ? encode(hello)
