@@ -9,6 +9,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Set;
 import java.util.UUID;
+import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
 
 /** One transaction: its command, and what its errors say about its outcome. */
@@ -43,28 +44,47 @@ final class Append {
         String key = first.partitionKey() == null ? "{" + first.stream() + "}" : first.partitionKey().toString();
         if (events.size() > 1) {
             boolean tagged = events.stream().anyMatch(NewEvent::hasTags); // EMAPPEND also takes a stream named TAG
-            return transact(pool, new Command(tagged ? "ETAPPEND" : "EMAPPEND", "WITHPOSITION"), key, false);
+            return transact(pool, () -> new Command(tagged ? "ETAPPEND" : "EMAPPEND", "WITHPOSITION"), key, false);
         }
         Command command = new Command("EAPPEND");
         first.addTo(command);
-        Reply reply = send(pool, command.option("PARTITION_KEY", first.partitionKey()).add("WITHPOSITION"), key, false);
+        command.option("PARTITION_KEY", first.partitionKey()).add("WITHPOSITION");
+        Reply reply = send(pool, command.takeTick(), key, false);
         return commit(reply, List.of(reply.get("stream_version").number()), "partition_sequence");
     }
 
     /** Appends with a condition. */
     Commit runUnless(Pool pool, String key, Query query, long from) {
+        return transact(pool, () -> unless(query, from), key, true);
+    }
+
+    private Command unless(Query query, long from) {
         Command command = new Command("ETAPPEND", "WITHPOSITION", "UNLESS");
         if (strictness == Strictness.LENIENT) {
             command.addNewWord("UNCHECKED");
         } else {
             command.add("STRICT"); // a store in format 7 checks nothing by default
         }
-        return transact(pool, command.add(query.words(), "FROM", from), key, true);
+        return command.add(query.words(), "FROM", from);
     }
 
-    private Commit transact(Pool pool, Command command, String key, boolean conditional) {
-        boolean takesTags = command.name().equals("ETAPPEND");
-        command.add(key);
+    /** The function makes the words before the key. */
+    private Commit transact(Pool pool, Supplier<Command> start, String key, boolean conditional) {
+        Command command = start.get().takeTick();
+        checkEvents(key, command.name().equals("ETAPPEND"));
+        if (PackedEvents.suits(events)) {
+            command.addPacked(key, events, () -> withEvents(start.get().takeTick(), key));
+        } else {
+            withEvents(command, key);
+        }
+        Reply reply = send(pool, command, key, conditional);
+        Reply results = reply.get("events");
+        List<Long> versions = results.isString() ? PackedEvents.versionsIn(results.bytes())
+                : results.list(e -> e.get("stream_version").number());
+        return commit(reply, versions, "first_partition_sequence");
+    }
+
+    private void checkEvents(String key, boolean takesTags) {
         for (int i = 0; i < events.size(); i++) {
             NewEvent e = events.get(i);
             String word = e.stream().toUpperCase(Locale.ROOT);
@@ -74,11 +94,13 @@ final class Append {
             if (e.partitionKey() != null && !e.partitionKey().toString().equalsIgnoreCase(key)) {
                 throw SierraException.invalid("event " + i + " has another partition key than " + key);
             }
-            e.addTo(command);
         }
-        Reply reply = send(pool, command, key, conditional);
-        return commit(reply, reply.get("events").list(e -> e.get("stream_version").number()),
-                "first_partition_sequence");
+    }
+
+    private Command withEvents(Command command, String key) {
+        command.add(key);
+        events.forEach(e -> e.addTo(command));
+        return command;
     }
 
     private Commit commit(Reply reply, List<Long> versions, String sequenceField) {
@@ -88,7 +110,7 @@ final class Append {
 
     private Reply send(Pool pool, Command command, String key, boolean conditional) {
         given.forEach(event -> event.check(pool.mistakes(), strictness));
-        Call call = new Call(pool, command.takeTick(), Call.Kind.APPEND);
+        Call call = new Call(pool, command, Call.Kind.APPEND);
         try {
             return call.runAppend(key);
         } catch (SierraException e) {

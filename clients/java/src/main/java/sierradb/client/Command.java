@@ -7,6 +7,7 @@ import java.util.Collection;
 import java.util.List;
 import java.util.Locale;
 import java.util.Objects;
+import java.util.function.Supplier;
 
 /** The words of a request. */
 final class Command {
@@ -18,6 +19,8 @@ final class Command {
     private boolean takesTick;
     private boolean hasDue;
     private int newWord = -1; // the index of the word that a server of 0.11 lacks
+    private Supplier<Command> unpacked; // null unless the command has packed events
+    private long savedBytesMax;
 
     Command(Object... first) {
         add(first);
@@ -62,6 +65,28 @@ final class Command {
     Command addDue(long millis) {
         hasDue = true;
         return add("DUE", millis);
+    }
+
+    /** Adds the key and the events of a transaction in the packed form, and takes the way to the other form. */
+    Command addPacked(String key, List<NewEvent> events, Supplier<Command> otherForm) {
+        PackedEvents packed = new PackedEvents(events);
+        hasDue = events.stream().anyMatch(e -> e.due() != null);
+        savedBytesMax = packed.savedBytesMax();
+        unpacked = otherForm;
+        return add("PACKED", key, packed.toBytes());
+    }
+
+    /**
+     * Returns whether the command has packed events, and is within a node's limits in both forms. So the form never
+     * decides whether a node refuses it.
+     */
+    boolean isPackedWithin(long argumentMax, long commandMax) {
+        return unpacked != null && size() <= argumentMax && size() + savedBytesMax <= commandMax;
+    }
+
+    /** Returns the same command without packed events. */
+    Command unpacked() {
+        return unpacked == null ? this : unpacked.get();
     }
 
     /** Returns the command for a server of 0.11. That would store a due time in a transaction as a further event. */
@@ -152,7 +177,7 @@ final class Command {
     }
 
     /** Refuses half a surrogate pair, which would become a question mark and so name another stream or tag. */
-    private static byte[] encode(String text) {
+    static byte[] encode(String text) {
         if (!isUnicode(text)) {
             throw SierraException.invalid("\"" + text + "\" is not valid Unicode: it has half a surrogate pair");
         }

@@ -55,6 +55,7 @@ final class Connection {
     private int partitions;
     private boolean usesTicks;
     private boolean isOfLastRelease;
+    private Boolean takesPacked; // null until the first packed transaction outside a pipeline
     private long argumentMax = Long.MAX_VALUE;
     private long commandMax = Long.MAX_VALUE;
 
@@ -161,7 +162,21 @@ final class Connection {
 
     /** Sends a command and returns its reply. After an error other than a reply, the connection is closed. */
     Reply exchange(Command command, int timeoutMillis) {
+        if (takesPacked == null && command.isPackedWithin(argumentMax, commandMax)) {
+            takesPacked = askForPacking(timeoutMillis);
+        }
         return transmit(prepare(command, false), timeoutMillis);
+    }
+
+    private boolean askForPacking(int timeoutMillis) {
+        try {
+            return PackedEvents.areTaken(exchange(PackedEvents.question(), timeoutMillis));
+        } catch (SierraException refusal) {
+            if (isClosed() || isRefused) {
+                throw refusal;
+            }
+            return false;
+        }
     }
 
     /**
@@ -174,7 +189,9 @@ final class Connection {
 
     /** Adapts a command to the node, or refuses it. */
     Request prepare(Command given, boolean asksForTick) {
-        Command command = isOfLastRelease ? given.forLastRelease() : given;
+        boolean staysPacked = Boolean.TRUE.equals(takesPacked) && given.isPackedWithin(argumentMax, commandMax);
+        Command form = staysPacked ? given : given.unpacked();
+        Command command = isOfLastRelease ? form.forLastRelease() : form;
         OptionalLong named = OptionalLong.empty();
         if (usesTicks && command.takesTick()) {
             named = OptionalLong.of(ticks.highest());

@@ -290,6 +290,15 @@ public final class NewEvent {
         }
     }
 
+    void addTo(PackedEvents packed) {
+        noteUse();
+        packed.add(this, payload, metadata);
+    }
+
+    long dataBytes() {
+        return (long) payload.length + metadata.length;
+    }
+
     private NewEvent copy() {
         noteUse();
         NewEvent e = new NewEvent(stream, name, payload);

@@ -88,6 +88,10 @@ public final class Reply {
         return new Reply(null);
     }
 
+    boolean isString() {
+        return value instanceof byte[];
+    }
+
     int integer() {
         return Math.toIntExact(number());
     }
