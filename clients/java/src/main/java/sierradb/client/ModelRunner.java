@@ -30,6 +30,7 @@ final class ModelRunner {
     private final Projection projection;
     private final FilterChange filter;
     private final AtomicReference<String> failure;
+    private final Commits commits;
     private final Backlog goal; // null if the runner does not end when it has caught up
     private final CountDownLatch stopping = new CountDownLatch(1);
     private volatile Pool own;
@@ -39,12 +40,13 @@ final class ModelRunner {
     private boolean inOutage; // the last try has not reached the database
 
     ModelRunner(Pool pool, Checkpoint checkpoint, Projection projection, FilterChange filter,
-            AtomicReference<String> failure, Backlog goal) {
+            AtomicReference<String> failure, Commits commits, Backlog goal) {
         this.pool = pool;
         this.checkpoint = new RunCheckpoint(checkpoint, projection, writes);
         this.projection = projection;
         this.filter = filter;
         this.failure = failure;
+        this.commits = commits;
         this.goal = goal;
     }
 
@@ -133,6 +135,9 @@ final class ModelRunner {
             boolean won = to.stored().equals(from) ? checkpoint.load().equals(from)
                     : checkpoint.swap(from, to.stored(), watched, work);
             if (won) {
+                if (!to.stored().equals(from)) {
+                    commits.note(to.position());
+                }
                 logBeginning(Position.parse(from), Position.parse(to.stored()));
             }
             at = to;

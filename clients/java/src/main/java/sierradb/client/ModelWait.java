@@ -17,16 +17,18 @@ final class ModelWait implements Callable<Boolean> {
     private final Checkpoint checkpoint;
     private final FilterChange filter;
     private final AtomicReference<CompletableFuture<Backlog>> latestProbe; // gives null if it has failed or is late
+    private final Commits commits;
     private final Backlog backlog;
     private final StreamId stream; // null: all
     private volatile Deadline deadline;
     private Position seen; // the checkpoint at the last look
 
     ModelWait(Checkpoint checkpoint, FilterChange filter, AtomicReference<CompletableFuture<Backlog>> latestProbe,
-            Backlog backlog, StreamId stream, Duration timeout) {
+            Commits commits, Backlog backlog, StreamId stream, Duration timeout) {
         this.checkpoint = checkpoint;
         this.filter = filter;
         this.latestProbe = latestProbe;
+        this.commits = commits;
         this.backlog = backlog;
         this.stream = stream;
         deadline = Deadline.after(timeout);
@@ -47,6 +49,7 @@ final class ModelWait implements Callable<Boolean> {
     }
 
     private boolean await() throws SQLException, InterruptedException {
+        long commitsBefore = commits.count();
         if (stream != null && backlog.narrowTo(stream)) {
             backlog.measure(position());
         } else {
@@ -57,7 +60,10 @@ final class ModelWait implements Callable<Boolean> {
             if (deadline.passed()) {
                 return false;
             }
-            TimeUnit.NANOSECONDS.sleep(Math.min(TimeUnit.MILLISECONDS.toNanos(pause), deadline.nanosLeft()));
+            Duration untilLook = Duration.ofNanos(Math.min(TimeUnit.MILLISECONDS.toNanos(pause), deadline.nanosLeft()));
+            if (commits.await(commitsBefore, backlog::isReachedBy, Deadline.after(untilLook))) {
+                break;
+            }
             Position before = seen;
             Position at = position();
             if (backlog.isReachedBy(at)) {

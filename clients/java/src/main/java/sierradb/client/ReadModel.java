@@ -50,6 +50,7 @@ public final class ReadModel implements AutoCloseable {
     private final AtomicReference<String> failure = new AtomicReference<>(); // of the last try in this process
     private final AtomicReference<CompletableFuture<Backlog>> latestProbe =
             new AtomicReference<>(CompletableFuture.completedFuture(null));
+    private final Commits commits = new Commits();
     private volatile Loop loop;
 
     ReadModel(Pool probes, Consumer<Loop> starter, Checkpoint checkpoint, Projection projection) {
@@ -118,7 +119,7 @@ public final class ReadModel implements AutoCloseable {
         long left = Deadline.after(timeout).nanosLeft();
         Duration limit = left > 0 ? LAST_LOOK.plusNanos(left) : ONLY_LOOK;
         Backlog backlog = backlog(projection::selects, limit.plus(ONLY_LOOK)); // so that BEHIND comes first
-        ModelWait wait = new ModelWait(checkpoint, filter, latestProbe, backlog, stream, timeout);
+        ModelWait wait = new ModelWait(checkpoint, filter, latestProbe, commits, backlog, stream, timeout);
         try {
             if (!result(PROBING.submit(wait), Deadline.after(limit))) {
                 throw behind(wait);
@@ -238,7 +239,7 @@ public final class ReadModel implements AutoCloseable {
 
     private Loop launch(Backlog goal) {
         projection.checkName(checkpoint.name(), probes.mistakes());
-        ModelRunner runner = new ModelRunner(probes, checkpoint, projection, filter, failure, goal);
+        ModelRunner runner = new ModelRunner(probes, checkpoint, projection, filter, failure, commits, goal);
         Loop thread = new Loop("sierradb-read-model-" + checkpoint.name(), probes.errorLog(), runner::run,
                 runner::stop);
         starter.accept(thread);

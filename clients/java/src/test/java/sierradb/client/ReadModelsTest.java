@@ -11,7 +11,9 @@ import java.util.Collections;
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicReference;
 import javax.sql.DataSource;
 import org.h2.jdbcx.JdbcDataSource;
 import org.junit.jupiter.api.Test;
@@ -151,6 +153,30 @@ class ReadModelsTest extends WithServer {
             assertTrue(stuck.getCause().getMessage().contains("secret"));
             String shown = stuck.getMessage() + warnings.printed();
             assertTrue(warnings.printed().contains("NumberFormatException") && !shown.contains("secret"), shown);
+        }
+    }
+
+    /** The wait's own queries reach another database, in which the checkpoint never moves. */
+    @Test
+    void aRunnerInTheSameProcessEndsAWait() throws Exception {
+        db.append(NewEvent.of(stream, "Paid"));
+        AtomicReference<DataSource> source = new AtomicReference<>(tables);
+        DataSource other = migrated(stream + "other");
+        CountDownLatch handling = new CountDownLatch(1);
+        CountDownLatch asked = new CountDownLatch(1);
+        DataSource switching = SilenceTest.fake(DataSource.class, (method, arguments) -> {
+            if (source.get() == other) {
+                asked.countDown();
+            }
+            return source.get().getConnection();
+        });
+        try (ReadModel model = db.readModel("m", switching, Projection.of(query, (sql, e) -> {
+            source.set(other);
+            handling.countDown();
+            asked.await();
+        }).ignoreForgotten()).start()) {
+            handling.await();
+            assertDoesNotThrow(() -> model.await(Servers.LONG));
         }
     }
 
