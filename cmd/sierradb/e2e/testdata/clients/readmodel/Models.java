@@ -112,6 +112,8 @@ public final class Models {
                 : Projection.ofBatches(query, handler);
         if (r.cases != null && r.handler == null) {
             p = Projection.of(projectorOf(r, (sql, e) -> handler.apply(sql, List.of(e.event()))));
+        } else if ("queued".equals(r.handler)) {
+            p = Projection.queued(projectorOf(r, (sql, e) -> enqueue(r, sql, e.event())));
         } else if (r.cases != null) {
             p = Projection.<List<Event>>batched(projectorOf(r, (rows, e) -> rows.add(e.event())),
                     (sql, events) -> new ArrayList<>(), (sql, rows, events) -> handler.apply(sql, rows));
@@ -136,6 +138,29 @@ public final class Models {
             projector = projector.on(EventType.of(name, codec), handler);
         }
         return r.ignoreOthers ? projector.ignoreOthers() : projector;
+    }
+
+    private static void enqueue(Request r, SqlQueue sql, Event e) throws SQLException {
+        String insert = "INSERT INTO " + r.model + " VALUES (?, ?, ?)";
+        switch (e.name()) {
+            case "Rename" -> queue(sql, "UPDATE " + r.model + " SET name = name || '+' WHERE stream = ?", e.stream());
+            case "Count" -> execute(sql.connection(),
+                    "INSERT INTO %s SELECT 'a', 0, 'Saw' || count(*) FROM %<s".formatted(r.model));
+            case "Hide" -> {
+                try {
+                    sql.connection();
+                } catch (SQLException hidden) {
+                    System.err.println(hidden.getSQLState());
+                }
+            }
+            case "Refused" -> queue(sql, insert, "secret", 0, "Poison");
+            default -> queue(sql, insert, e.stream(), e.version(), e.name());
+        }
+    }
+
+    private static void queue(SqlQueue sql, String statement, Object... values) throws SQLException {
+        sql.queue(statement, values);
+        values[values.length - 1] = "Poison";
     }
 
     private ReadModel defineOrders(Request r) {

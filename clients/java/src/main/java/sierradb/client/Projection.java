@@ -18,11 +18,11 @@ public final class Projection {
     static final String ALLOWING = "call allowDeleted() on the projection of the read model";
 
     private final Query query;
-    private final Apply<Event> each; // null if there is a handler for batches
+    private final Step each; // null if there is a handler for batches
     private final Apply<List<Event>> batch;
     private final Projector<?> projector; // null without event types
     private final Object code; // equal for projections whose handlers are written in the same places
-    private Apply<Event> onForgotten;
+    private Step onForgotten;
     private boolean ignoresForgotten;
     private boolean erased;
     private boolean allowsDeleted;
@@ -62,7 +62,17 @@ public final class Projection {
         void save(Connection sql, R rows, List<Event> events) throws Exception;
     }
 
-    private Projection(Query query, Apply<Event> each, Apply<List<Event>> batch, Projector<?> projector, Object code) {
+    /** The handler of one event, of whichever kind. */
+    private interface Step {
+        void apply(SqlQueue sql, Event e) throws Exception;
+
+        static Step of(Apply<Event> handler) {
+            Objects.requireNonNull(handler, "handler");
+            return (sql, e) -> handler.apply(sql.connection(), e);
+        }
+    }
+
+    private Projection(Query query, Step each, Apply<List<Event>> batch, Projector<?> projector, Object code) {
         this.query = Objects.requireNonNull(query, "query");
         this.each = each;
         this.batch = batch;
@@ -77,12 +87,20 @@ public final class Projection {
      * @throws IllegalStateException if the projector has no case for {@link EventType#FORGOTTEN}
      */
     public static Projection of(Projector<Connection> projector) {
+        return new Projection(projector.query(), Step.of(projector::apply), null, projector, projector.code());
+    }
+
+    /**
+     * Works like {@link #of(Projector)} with handlers that queue their statements, so that a batch of events takes few
+     * round trips.
+     */
+    public static Projection queued(Projector<SqlQueue> projector) {
         return new Projection(projector.query(), projector::apply, null, projector, projector.code());
     }
 
     /** Passes each event that matches a query to a handler. Add {@link #onForgotten} or {@link #ignoreForgotten}. */
     public static Projection of(Query query, Apply<Event> handler) {
-        return new Projection(query, Objects.requireNonNull(handler, "handler"), null, null, handler.getClass());
+        return new Projection(query, Step.of(handler), null, null, handler.getClass());
     }
 
     /** Works like {@link #of(Query, Apply)} with a handler that gets many events at once. */
@@ -118,7 +136,7 @@ public final class Projection {
 
     /** Sets the handler that gets the notice of {@code forget} for each stream with the prefixes of the query. */
     public Projection onForgotten(Apply<Event> handler) {
-        return with(p -> p.onForgotten = Objects.requireNonNull(handler, "handler"));
+        return with(p -> p.onForgotten = Step.of(handler));
     }
 
     /** Says that the tables keep the rows of a forgotten stream. No handler gets the notice of {@code forget}. */
@@ -245,6 +263,16 @@ public final class Projection {
                         + "own events another name. If that is meant, call lenient()", strictness);
             }
         }
+        SqlQueue queue = new SqlQueue(sql, idleTimeout);
+        try {
+            callHandlers(queue, events, progress);
+            queue.send();
+        } finally {
+            queue.end();
+        }
+    }
+
+    private void callHandlers(SqlQueue sql, List<Event> events, Consumer<Event> progress) throws Exception {
         int next = 0;
         while (next < events.size()) {
             int first = next++;
@@ -253,12 +281,13 @@ public final class Projection {
 
             if (handlerOf(e) != null) {
                 handlerOf(e).apply(sql, e);
+                sql.endHandler();
                 continue;
             }
             while (next < events.size() && handlerOf(events.get(next)) == null) {
                 next++;
             }
-            batch.apply(sql, new ArrayList<>(events.subList(first, next)));
+            batch.apply(sql.connection(), new ArrayList<>(events.subList(first, next)));
         }
     }
 
@@ -269,7 +298,7 @@ public final class Projection {
                 e.due(), e.commitTime());
     }
 
-    private Apply<Event> handlerOf(Event e) {
+    private Step handlerOf(Event e) {
         return onForgotten != null && e.name().equals(Event.FORGOTTEN) ? onForgotten : each;
     }
 }

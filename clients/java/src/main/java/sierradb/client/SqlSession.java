@@ -52,7 +52,7 @@ final class SqlSession implements AutoCloseable {
 
     private void open() throws SQLException {
         hadAutoCommit = connection.getAutoCommit();
-        postgres = "PostgreSQL".equals(connection.getMetaData().getDatabaseProductName());
+        postgres = isPostgres(connection);
         if (postgres) {
             planCheck();
         }
@@ -130,6 +130,10 @@ final class SqlSession implements AutoCloseable {
 
     boolean isPostgres() {
         return postgres;
+    }
+
+    static boolean isPostgres(Connection sql) throws SQLException {
+        return "PostgreSQL".equals(sql.getMetaData().getDatabaseProductName());
     }
 
     void begin() throws SQLException {

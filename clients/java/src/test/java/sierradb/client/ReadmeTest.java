@@ -44,7 +44,7 @@ class ReadmeTest {
             String snippets = AROUND.formatted(blocks.stream().skip(1)
                     .map(block -> block.contains("billing.work") ? WORK_TWICE.formatted(block) : block)
                     .collect(Collectors.joining("\n")));
-            String program = "import java.sql.Connection;\n" + blocks.get(0)
+            String program = blocks.get(0)
                     .replace("localhost:9090", server.address(0)).replace("args) {", "args) throws Exception {")
                     .replace(".state());\n", ".state());\n" + snippets);
             List<String> output = run(dir, program);

@@ -17,6 +17,7 @@ import sierradb.client.Projection;
 import sierradb.client.Projector;
 import sierradb.client.ReadModel;
 import sierradb.client.SierraDB;
+import sierradb.client.SqlQueue;
 
 /** A read model with one row for each order, in PostgreSQL. docs/guides/read-models.md explains it. */
 public final class Orders {
@@ -47,22 +48,13 @@ public final class Orders {
         String insert = "INSERT INTO orders (id, customer, cents) VALUES (?, ?, 0)";
         String add = "UPDATE orders SET cents = cents + ?, last_item_at = ? WHERE id = ?";
         String delete = "DELETE FROM orders WHERE id = ?";
-        var cases = Projector.<Connection>of("order-")
-                .on(PLACED, (sql, e) -> execute(sql, insert, e.event().stream(), e.data().customer()))
-                .on(ITEM_ADDED, (sql, e) -> execute(sql, add, e.data().cents(),
+        var cases = Projector.<SqlQueue>of("order-")
+                .on(PLACED, (sql, e) -> sql.queue(insert, e.event().stream(), e.data().customer()))
+                .on(ITEM_ADDED, (sql, e) -> sql.queue(add, e.data().cents(),
                         e.event().time().atOffset(ZoneOffset.UTC), e.event().stream()))
-                .on(EventType.FORGOTTEN, (sql, e) -> execute(sql, delete, e.event().stream()))
+                .on(EventType.FORGOTTEN, (sql, e) -> sql.queue(delete, e.event().stream()))
                 .ignore(VIEWED);
-        return db.readModel("orders", pool, Projection.of(cases));
-    }
-
-    static void execute(Connection sql, String text, Object... values) throws SQLException {
-        try (var statement = sql.prepareStatement(text)) {
-            for (int i = 0; i < values.length; i++) {
-                statement.setObject(i + 1, values[i]);
-            }
-            statement.executeUpdate();
-        }
+        return db.readModel("orders", pool, Projection.queued(cases));
     }
 
     record Order(String id, String customer, int cents, OffsetDateTime lastItemAt) {
