@@ -15,17 +15,17 @@ import java.io.StringReader;
 import java.nio.ByteBuffer;
 import java.util.HashSet;
 import java.util.HexFormat;
+import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
+import java.util.stream.IntStream;
 
 /** Reads JSON with Gson, which Jedis brings, and writes the strings whose bytes all clients share. */
 final class Json {
     private static final TypeAdapter<JsonElement> PARSER = new Gson().getAdapter(JsonElement.class);
-    // The Gson of Jedis 5 has no strict mode. It accepts tokens that other clients refuse, such as TRUE.
-    private static final Pattern TOKENS = Pattern.compile("(?:[-+.\\deE{}\\[\\],: \\t\\r\\n]|true|false|null"
-            + "|\"(?:[^\"\\\\\\x00-\\x1f]|\\\\[\"\\\\/bfnrt]|\\\\u\\p{XDigit}{4})*+\")*+");
+    private static final List<String> WORDS = List.of("true", "false", "null");
     private static final int DIGITS_MAX = 300;
     private static final Pattern LONG_DIGITS = Pattern.compile("(?<!\\d)(\\d{" + DIGITS_MAX + "})\\d++");
     private static final Pattern STRING_OR_LONG_DIGITS = Pattern.compile("\"(?:[^\"\\\\]|\\\\.)*+\"|" + LONG_DIGITS);
@@ -37,7 +37,7 @@ final class Json {
     static Optional<JsonElement> parse(byte[] bytes) {
         try {
             String text = UTF_8.newDecoder().decode(ByteBuffer.wrap(bytes)).toString();
-            if (text.isEmpty() || !TOKENS.matcher(text).matches()) {
+            if (text.isEmpty() || !hasOnlyTokens(text)) {
                 return Optional.empty();
             }
             JsonReader reader = new JsonReader(new StringReader(withShortNumbers(text)));
@@ -46,6 +46,67 @@ final class Json {
         } catch (IOException malformed) {
             return Optional.empty();
         }
+    }
+
+    /**
+     * The Gson of Jedis 5 has no strict mode. It accepts tokens that other clients refuse, such as TRUE. A regular
+     * expression would take longer than the parser.
+     */
+    static boolean hasOnlyTokens(String text) {
+        int at = 0;
+        while (at >= 0 && at < text.length()) {
+            char c = text.charAt(at);
+            if (c == '"') {
+                at = endOfString(text, at + 1);
+            } else {
+                at = "{}[],:0123456789-+.eE \t\r\n".indexOf(c) >= 0 ? at + 1 : endOfWord(text, at);
+            }
+        }
+        return at >= 0;
+    }
+
+    /** Returns the index behind the closing quote, or -1. */
+    private static int endOfString(String text, int start) {
+        for (int at = start; at < text.length(); at++) {
+            char c = text.charAt(at);
+            if (c == '"') {
+                return at + 1;
+            }
+            if (c < ' ' || (c == '\\' && !isEscape(text, at + 1))) {
+                return -1;
+            }
+            at += c == '\\' ? 1 : 0;
+        }
+        return -1;
+    }
+
+    private static boolean isEscape(String text, int at) {
+        if (text.startsWith("u", at)) {
+            return at + 5 <= text.length() && text.substring(at + 1, at + 5).chars().allMatch(HexFormat::isHexDigit);
+        }
+        return at < text.length() && "\"\\/bfnrt".indexOf(text.charAt(at)) >= 0;
+    }
+
+    private static int endOfWord(String text, int at) {
+        for (String word : WORDS) {
+            if (text.startsWith(word, at)) {
+                return at + word.length();
+            }
+        }
+        return -1;
+    }
+
+    /** Returns whether two values differ at most in the order of fields. Gson's equals would round their numbers. */
+    static boolean areSame(JsonElement a, JsonElement b) {
+        if (a instanceof JsonObject one && b instanceof JsonObject other) {
+            return one.size() == other.size()
+                    && one.entrySet().stream().allMatch(field -> areSame(field.getValue(), other.get(field.getKey())));
+        }
+        if (a instanceof JsonArray one && b instanceof JsonArray other) {
+            return one.size() == other.size()
+                    && IntStream.range(0, one.size()).allMatch(i -> areSame(one.get(i), other.get(i)));
+        }
+        return a.equals(b) && (a.isJsonNull() || a.getAsString().equals(b.getAsString()));
     }
 
     /** Gson takes a number of more than 1,023 characters for a syntax error. */

@@ -58,12 +58,18 @@ final class StoredFields<T> {
         Codec.Report report = new Codec.Report(mayPassOver);
         result = codec.decode(json, report);
         String again = report.needsComparison() ? encoded(result) : json;
-        if (!again.equals(json)) {
-            checkSame(changeWith(json));
-            // A lenient decoder may take a text that is no JSON, in which no field can be found.
-            stored = parse(json).orElseThrow(() -> new Codec.MisfitException("the text is no JSON"));
-            compare(List.of(stored), parse(again).stream().toList());
+        if (again.equals(json)) {
+            return result;
         }
+        Optional<JsonElement> parsed = parse(json);
+        List<JsonElement> back = parse(again).stream().toList();
+        if (parsed.isPresent() && !back.isEmpty() && Json.areSame(parsed.get(), back.get(0))) {
+            return result; // another writer has only another order of fields, or other spaces
+        }
+        checkSame(changeWith(json));
+        // A lenient decoder may take a text that is no JSON, in which no field can be found.
+        stored = parsed.orElseThrow(() -> new Codec.MisfitException("the text is no JSON"));
+        compare(List.of(stored), back);
         return result;
     }
 
