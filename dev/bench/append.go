@@ -36,13 +36,10 @@ func (b *bench) appendTable(ctx context.Context) (string, error) {
 		}
 		rows = append(rows, more...)
 	}
-	if len(rows) > 0 && !rows[0].setup.isSecure {
-		err = b.addPostgres(ctx, rows[:len(loads)])
-	}
-	return appendGrid(rows), err
+	return appendGrid(rows), nil
 }
 
-// appendRows lets all servers but PostgreSQL take turns. The rows are ordered by their setup.
+// appendRows lets all servers take turns. The rows are ordered by their setup, and those of the first have PostgreSQL.
 func (b *bench) appendRows(ctx context.Context, setups []setup, loads []shape) ([]appendRow, error) {
 	var clusters []*cluster
 	redisAt := make(map[bool]int)        // in clusters, with TLS and without
@@ -68,15 +65,26 @@ func (b *bench) appendRows(ctx context.Context, setups []setup, loads []shape) (
 	if err := b.warmUp(ctx, clusters...); err != nil {
 		return nil, err
 	}
+	pg, err := b.startPostgresFor(ctx, setups)
+	if err != nil {
+		return nil, err
+	}
 	rows := make([][]appendRow, len(setups))
 	for _, load := range loads {
-		all, err := b.appendInTurns(ctx, b.rounds, load, clusters...)
+		var cells []measurement
+		for _, c := range clusters {
+			cells = append(cells, b.appending(ctx, c, load))
+		}
+		all, err := alternate(b.rounds, append(cells, pg.appending(ctx, load))...)
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("%s: %w", load, err)
 		}
 		for i, s := range setups {
 			at := sierraAt[i]
 			row := appendRow{load: load, setup: s, sierra: all[at], before: all[at+1], redis: all[redisAt[s.isSecure]]}
+			if i == 0 {
+				row.postgres = all[len(clusters)]
+			}
 			rows[i] = append(rows[i], row)
 		}
 	}
@@ -101,23 +109,32 @@ func (b *bench) sustainedRows(ctx context.Context, s setup, loads []shape) (rows
 	return rows, b.stopAll()
 }
 
-// addPostgres measures PostgreSQL, if it is there. Its rounds take seconds, so it does not take turns with the others.
-func (b *bench) addPostgres(ctx context.Context, rows []appendRow) error {
+// startPostgresFor starts PostgreSQL with the table for appends. It returns nil if there is no PostgreSQL, or if the
+// first setup has TLS.
+func (b *bench) startPostgresFor(ctx context.Context, setups []setup) (*postgres, error) {
+	if len(setups) == 0 || setups[0].isSecure {
+		return nil, nil
+	}
 	pg, err := b.startPostgres(ctx)
 	if pg == nil || err != nil {
-		return err
+		return nil, err
 	}
-	if err := pg.create(ctx, appendsDatabase, streamTable("bytea")); err != nil {
-		return err
+	// A vacuum would run during the turns of the other servers.
+	return pg, pg.create(ctx, appendsDatabase, streamTable("bytea")+"ALTER TABLE events SET (autovacuum_enabled = off);")
+}
+
+// appending returns the measurement of appends, or nil without a server.
+func (p *postgres) appending(ctx context.Context, s shape) measurement {
+	if p == nil {
+		return nil
 	}
-	for i, row := range rows {
-		all, err := alternate(b.slowRounds(), func() (*sample, error) { return pg.appends(ctx, row.load) })
-		if err != nil {
-			return err
+	return func() (*sample, error) {
+		got, err := p.appends(ctx, s)
+		if err == nil {
+			_, err = p.sql(ctx, appendsDatabase, "CHECKPOINT") // which would otherwise slow the turn of another server
 		}
-		rows[i].postgres = all[0]
+		return got, err
 	}
-	return nil
 }
 
 func appendGrid(rows []appendRow) string {
@@ -125,7 +142,7 @@ func appendGrid(rows []appendRow) string {
 	for _, row := range rows {
 		rates := row.sierra.rates()
 		g.add(row.load.String(), row.setup.label, medians(rates), spread(ratios(rates, row.redis.rates())),
-			figure(median(rates)/median(row.postgres.rates())), medians(row.sierra.costs(), row.redis.costs()))
+			spread(ratios(rates, row.postgres.rates())), medians(row.sierra.costs(), row.redis.costs()))
 	}
 	return g.String()
 }

@@ -86,6 +86,18 @@ func (d dataset) scans(k kind) (commands [][]byte) {
 	return commands
 }
 
+// packedReads returns for each stream the command with which the clients load it.
+func (d dataset) packedReads(k kind) (commands [][]byte) {
+	if k == redis {
+		return d.scans(k)
+	}
+	count := strconv.Itoa(d.length)
+	for n := range d.streams {
+		commands = append(commands, resp3.AppendCommand(nil, "EREAD", d.stream(n), "FROM", "0", "COUNT", count, "PACKED"))
+	}
+	return commands
+}
+
 // sql returns the statements that store the events in a new [streamTable]. The payloads must be JSON.
 func (d dataset) sql(payloadType string) string {
 	var script strings.Builder

@@ -14,6 +14,7 @@ import (
 
 const (
 	scanRow       = "`ESCAN` of 100 events, "
+	packedRow     = "`EREAD PACKED` of 100 events, "
 	subscriberRow = "one subscriber, `EPSUB * FROM 0`"
 	pagesRow      = "the Go client's `Pages`"
 	sierraColumn  = "SierraDB"
@@ -25,8 +26,8 @@ var manyReaders = shape{16, 1, payloadBytes}
 
 // A readServer is a server with commands that read its events.
 type readServer struct {
-	*cluster    // nil if there is no such server
-	scans, gets [][]byte
+	*cluster            // nil if there is no such server
+	scans, packed, gets [][]byte
 }
 
 // A readRow says how a row is measured.
@@ -85,6 +86,11 @@ func (b *bench) readRows(ctx context.Context) (rows []readRow) {
 			return inEvents(b.choosing(ctx, s.cluster, load, s.scans, shortPage)())
 		}})
 	}
+	for _, load := range []shape{oneClient, manyReaders} {
+		rows = append(rows, readRow{packedRow + load.String(), true, func(s readServer) (*sample, error) {
+			return inEvents(b.choosing(ctx, s.cluster, load, s.packed, shortPage)())
+		}})
+	}
 	for _, load := range []shape{oneClient, pipelining} {
 		rows = append(rows, readRow{"`EGET`, " + load.String(), true, func(s readServer) (*sample, error) {
 			items := int64(-1)
@@ -137,6 +143,7 @@ func (s *readServer) preload(ctx context.Context, d dataset) (err error) {
 		return nil
 	}
 	s.scans = d.scans(s.nodes[0].kind)
+	s.packed = d.packedReads(s.nodes[0].kind)
 	if s.gets, err = d.store(ctx, s.nodes[0]); err != nil || s.nodes[0].kind == redis {
 		return err
 	}

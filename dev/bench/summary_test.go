@@ -26,6 +26,9 @@ func TestSummarize(t *testing.T) {
 	// The page of a scan: a map with the events as its second value.
 	one("%2\r\n+has_more\r\n#t\r\n+events\r\n*2\r\n%1\r\n+a\r\n:1\r\n%1\r\n+a\r\n:2\r\n", reply{kind: '%', items: 2})
 
+	// A packed page has a head for each event.
+	one("%3\r\n+data\r\n$5\r\nheads\r\n$9\r\nhead_size\r\n:2\r\n+heads\r\n$6\r\naabbcc\r\n", reply{kind: '%', items: 3})
+
 	one("-ERR no\r\n", reply{kind: '-', items: -1, failed: "ERR no"})
 	one("-\r\n", reply{kind: '-', items: -1, failed: "an error without a text"})
 	one("!5\r\nERR x\r\n", reply{kind: '!', items: -1, failed: "5\r\nERR x"})
