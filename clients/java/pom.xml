@@ -113,7 +113,7 @@
         <version>3.6.0</version>
         <configuration>
           <configLocation>../java/checkstyle.xml</configLocation>
-          <sourceDirectories>src/main/java,src/test/java</sourceDirectories>
+          <sourceDirectories>src/main/java,src/test/java,bench</sourceDirectories>
         </configuration>
         <dependencies>
           <dependency>

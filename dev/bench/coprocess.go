@@ -11,7 +11,8 @@ import (
 
 // A coprocess is a program that takes and prints lines.
 type coprocess struct {
-	in  io.Writer
+	*servertest.Process
+	in  io.WriteCloser
 	out *bufio.Reader
 }
 
@@ -35,5 +36,5 @@ func (b *bench) startCoprocess(cmd *exec.Cmd) (*coprocess, error) {
 		p.Kill()
 		return nil
 	})
-	return &coprocess{in: in, out: bufio.NewReader(out)}, nil
+	return &coprocess{Process: p, in: in, out: bufio.NewReader(out)}, nil
 }

@@ -89,8 +89,7 @@ func (b *bench) cycleRows(ctx context.Context, g *grid, applications []applicati
 	if err != nil {
 		return err
 	}
-	server := func(s *sample) float64 { return perUnit(cpuBetween(s.clientCPU, s.cpu), float64(s.count)) }
-	client := func(s *sample) float64 { return perUnit(s.clientCPU, float64(s.count)) }
+	server, client := (*sample).serverCost, (*sample).clientCost
 	for _, a := range applications {
 		var cells [3]measurement
 		for i, s := range stores {

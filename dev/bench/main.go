@@ -13,6 +13,8 @@
 //	go run ./dev/bench --rows replication --loads 64x1 --before OLDER-SERVER
 //	go run ./dev/bench --rows scale --cluster-sizes 3,6 --rounds 1
 //	go run ./dev/bench --rows messages --operations read,models --cluster-sizes 3,12
+//	go run ./dev/bench --rows clients --clients go,java --features decide-concurrent --sync-delay 2ms
+//	go run ./dev/bench --rows clients,services --before OLDER-SERVER --before-clients OLDER-CHECKOUT
 //	go run ./dev/bench --rows overload --overloads pipelines,cold --nodes 3
 //	go run ./dev/bench --rows age --age-sizes 20000,2000000 --rounds 3
 //	go run ./dev/bench --rows jobs --jobs 1000000
@@ -57,6 +59,8 @@ var tables = []table{
 	{"cold", (*bench).coldTable, true},
 	{"postgres", (*bench).postgresTable, true},
 	{"cycle", (*bench).cycleTable, true},
+	{clientRows, (*bench).clientTable, true},
+	{serviceRows, (*bench).serviceTable, true},
 	{overloadRows, (*bench).overloadTable, true},
 	{ageRows, (*bench).ageTable, true},
 	{"pack", (*bench).packTable, false},
@@ -71,7 +75,7 @@ var tables = []table{
 // defaultRows are the tables of "make bench".
 var defaultRows = []string{
 	"append", volumeRows, "buckets", "replication", scaleRows, messageRows, "read", "cold", "postgres", "cycle",
-	overloadRows,
+	clientRows, serviceRows, overloadRows,
 }
 
 func main() {

@@ -70,6 +70,7 @@ func TestRun_RealServer(t *testing.T) {
 	}
 	wantRows(t, stdout, "a start, ms | N", "three nodes: from an append to a subscriber, ms | N",
 		"`ESCAN` of 100 events, 16 connections | – | N", subscriberRow+" | – | N", pagesRow+" | – | N",
+		packedRow+"1 connection | – | N",
 		"the first 300 `EGET`s after a start | – | N")
 	if runtime.GOOS == "linux" { // which has the processor time
 		wantRows(t, stdout, "the same with a position for each event | N", "three idle nodes, % of a core | N",
@@ -128,6 +129,14 @@ func TestRun_ErrFlags(t *testing.T) {
 	one("--overloads all: expected pipelines, ", "--overloads", "all")
 	one("--cluster-sizes [0]: expected 1 to 32", "--cluster-sizes", "0")
 	one("--operations scan: expected idle, ", "--operations", "scan")
+	one("--clients rust: expected go, ", "--clients", "rust")
+	one("--features all: expected append, ", "--features", "all")
+	one("--callers 0: expected 1 to 1000", "--callers", "0")
+	one("--event-bytes 19: expected 20 to", "--event-bytes", "19")
+	one("--sync-delay -1ms: expected", "--sync-delay", "-1ms")
+	one("--before-clients .: expected the root of a checkout", "--before-clients", ".")
+	one("--profiles .: expected an existing directory, and --rows clients", "--profiles", ".")
+	one("--out replaces whole tables", "--out", "x.md", "--clients", "go")
 	one("--nodes [2]: expected 1 or 3", "--nodes", "2")
 	one("--overload-scale 0: expected", "--overload-scale", "0")
 	one("--out replaces whole tables", "--out", "x.md", "--overloads", "cold")

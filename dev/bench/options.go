@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -31,6 +33,11 @@ type options struct {
 	out, parent     string
 
 	binPath, beforePath, redisPath, postgresPath, weedPath string
+
+	clients, features       []string // nil: all
+	callers, eventBytes     int
+	syncDelay               time.Duration
+	beforeClients, profiles string
 
 	operations      []string
 	clusterSizes    []int // nil: those of the table
@@ -61,12 +68,20 @@ func (o *options) flags() *pflag.FlagSet {
 	f.StringSliceVar(&o.costs, "costs", bucketCosts, "which rows of buckets")
 	f.StringSliceVar(&o.operations, "operations", operationNames(), "which rows of messages")
 	f.IntSliceVar(&o.clusterSizes, "cluster-sizes", nil, "numbers of nodes in place of those of scale and messages")
+	f.StringSliceVar(&o.clients, "clients", nil, "which columns of clients: "+strings.Join(clientNames, ", "))
+	f.StringSliceVar(&o.features, "features", nil, "which rows of clients: "+strings.Join(featureNames(), ", "))
+	f.IntVar(&o.callers, "callers", defaultCallers, "callers of the concurrent rows of clients")
+	f.IntVar(&o.eventBytes, "event-bytes", defaultEventBytes, "size of the events of clients")
+	f.DurationVar(&o.syncDelay, "sync-delay", 0,
+		"what strace adds to each sync of SierraDB and Redis in clients, such as 2ms for a network volume")
+	f.StringVar(&o.profiles, "profiles", "",
+		"existing directory for a profile of each harness of clients, which then leaves out the baselines")
 	f.StringSliceVar(&o.overloads, "overloads", overloadNames(), "which rows of overload")
 	f.IntSliceVar(&o.nodeCounts, "nodes", nil, "1 or 3: only the rows of overload with so many nodes")
 	f.Float64Var(&o.overloadScale, "overload-scale", 1, "factor for the times and sizes of overload")
 	f.Float64Var(&o.seconds, "seconds", 0.4, "length of each measurement")
 	f.Float64Var(&o.warmup, "warmup", 0.1, "seconds of load before each measurement")
-	f.IntVar(&o.rounds, "rounds", 11, "measurements of each cell; the slowest rows have at most 3 or 5")
+	f.IntVar(&o.rounds, "rounds", 11, "measurements of each cell; the slowest rows have at most 3, 5 or 11")
 	f.IntVar(&o.events, "events", 100_000,
 		"events of the stores of buckets, read, cold, postgres and cycle; those of messages have a tenth")
 	f.StringArrayVar(&o.settings, "set", nil, "setting key=value for all SierraDB servers, repeatable")
@@ -74,8 +89,10 @@ func (o *options) flags() *pflag.FlagSet {
 	f.StringVar(&o.parent, "dir", "", "existing directory on the disk to measure (default: that for temporary files)")
 	f.StringVar(&o.binPath, "sierradb", "auto", "server binary; auto: build ./cmd/sierradb")
 	f.StringVar(&o.beforePath, "before", "",
-		"older server that takes turns in append, volume, replication, read, cold and overload; "+
+		"older server that takes turns in append, volume, replication, read, cold, clients, services and overload; "+
 			"its figures are only printed")
+	f.StringVar(&o.beforeClients, "before-clients", "",
+		"older checkout whose clients take turns in clients and services, on the server of --before if that is given")
 	f.StringVar(&o.redisPath, "redis", "auto", "redis-server to compare with; auto: the one in PATH, none: no comparison")
 	f.StringVar(&o.postgresPath, "postgres", "auto",
 		"directory with initdb, postgres, psql and pgbench; auto: in PATH or /usr/lib/postgresql, none: no comparison")
@@ -119,7 +136,7 @@ func (o *options) parse(args []string, stderr io.Writer) error {
 	}
 	o.args = args
 	o.method = methodOf(flags)
-	return errors.Join(o.checkSelection(), o.checkSizes())
+	return errors.Join(o.checkSelection(), o.checkSizes(), o.checkClients())
 }
 
 func (o *options) checkSelection() error {
@@ -202,11 +219,45 @@ func (o *options) checkSizes() error {
 	return nil
 }
 
+func (o *options) checkClients() error {
+	const callersMax, eventBytesMin, eventBytesMax, delayMax = 1000, 20, 100_000, time.Second
+	for _, name := range o.clients {
+		if !slices.Contains(clientNames, name) {
+			return fmt.Errorf("--clients %s: expected %s", name, strings.Join(clientNames, ", "))
+		}
+	}
+	for _, name := range o.features {
+		if !slices.Contains(featureNames(), name) {
+			return fmt.Errorf("--features %s: expected %s", name, strings.Join(featureNames(), ", "))
+		}
+	}
+	switch {
+	case o.callers < 1 || o.callers > callersMax:
+		return fmt.Errorf("--callers %d: expected 1 to %d", o.callers, callersMax)
+	case o.eventBytes < eventBytesMin || o.eventBytes > eventBytesMax:
+		return fmt.Errorf("--event-bytes %d: expected %d to %d", o.eventBytes, eventBytesMin, eventBytesMax)
+	case o.syncDelay < 0 || o.syncDelay > delayMax:
+		return fmt.Errorf("--sync-delay %s: expected 0 to %s", o.syncDelay, delayMax)
+	case o.out != "" && (o.clients != nil || o.features != nil || o.profiles != ""):
+		return errors.New("--out replaces whole tables: leave it out, or leave out --clients, --features and --profiles")
+	case o.beforeClients != "" && !isDirectory(filepath.Join(o.beforeClients, "clients")):
+		return fmt.Errorf("--before-clients %s: expected the root of a checkout", o.beforeClients)
+	case o.profiles != "" && (!isDirectory(o.profiles) || !slices.Equal(o.rows, []string{clientRows})):
+		return fmt.Errorf("--profiles %s: expected an existing directory, and --rows clients", o.profiles)
+	}
+	return nil
+}
+
+func isDirectory(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
+}
+
 // methodOf returns the flags that were given, without those that select tables or name paths.
 func methodOf(flags *pflag.FlagSet) (line string) {
 	flags.Visit(func(f *pflag.Flag) {
 		switch f.Name {
-		case "rows", "out", "dir", "age-stores", "sierradb", "before", "redis", "postgres", "weed":
+		case "rows", "out", "dir", "age-stores", "sierradb", "before", "before-clients", "redis", "postgres", "weed":
 		case "set":
 			for _, setting := range f.Value.(pflag.SliceValue).GetSlice() {
 				line += " --set " + setting

@@ -24,15 +24,22 @@ func TestSampleOfLog(t *testing.T) {
 	}
 }
 
-// The rows check their own results. Where PostgreSQL is missing, only those of SierraDB run.
-func TestRun_BesidePostgres(t *testing.T) {
-	slowtest.Long(t)
+// dirForPostgres returns a directory that PostgreSQL can enter, which may run as another user.
+func dirForPostgres(t *testing.T) string {
+	t.Helper()
 	dir := t.TempDir()
-	for _, d := range []string{dir, filepath.Dir(dir)} { // PostgreSQL may run as another user
+	for _, d := range []string{dir, filepath.Dir(dir)} {
 		if err := os.Chmod(d, 0o711); err != nil {
 			t.Fatal(err)
 		}
 	}
+	return dir
+}
+
+// The rows check their own results. Where PostgreSQL is missing, only those of SierraDB run.
+func TestRun_BesidePostgres(t *testing.T) {
+	slowtest.Long(t)
+	dir := dirForPostgres(t)
 	status, stdout, stderr := runBench(t, "--rows", "append,postgres,pack", "--pack-streams", "50", "--events", "20000",
 		"--setups", "default,checklist",
 		"--loads", "2x2", "--dir", dir, "--redis", "none", "--seconds", "0.05", "--warmup", "0", "--rounds", "1")

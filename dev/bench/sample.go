@@ -63,6 +63,17 @@ func (all series) pages() []float64 {
 	return all.each(func(s *sample) float64 { return s.pages / float64(s.count) })
 }
 
+// clientCost returns the microseconds of the client's processor time for one of the count.
+func (s *sample) clientCost() float64 { return perUnit(s.clientCPU, float64(s.count)) }
+
+// serverCost is the same for the servers.
+func (s *sample) serverCost() float64 {
+	return perUnit(cpuBetween(s.clientCPU, s.cpu), float64(s.count))
+}
+
+func (all series) clientCosts() []float64 { return all.each((*sample).clientCost) }
+func (all series) serverCosts() []float64 { return all.each((*sample).serverCost) }
+
 // ratios divides the values of two cells round by round, so that a drift of the machine cancels out.
 func ratios(over, under []float64) (values []float64) {
 	for i := range min(len(over), len(under)) {
