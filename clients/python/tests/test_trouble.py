@@ -406,7 +406,7 @@ def test_close_asyncio(server: Server, monkeypatch: pytest.MonkeyPatch) -> None:
         for _ in loops:
             await seen.acquire()
         began = time.monotonic()
-        appends = [asyncio.create_task(db.append("b", "B")) for _ in range(200)]
+        appends = [asyncio.create_task(db.append("b", "B")) for _ in range(2500)]  # more than all batches take
         await asyncio.wait(appends, return_when=asyncio.FIRST_COMPLETED)
         await db.close()
         assert await asyncio.gather(*loops) == ["end", "end"]

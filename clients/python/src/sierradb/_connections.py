@@ -45,12 +45,16 @@ async def _done(result: Any) -> Any:
 
 
 @dataclass
-class _State:
+class ConnectionState:
     """What the client knows of a connection since its greeting."""
 
     node: int  # `Commands.node` at that time
     version: str = ""  # of the server
     owed: int = 0  # replies; it rises before a command is sent, so that no interrupt can hide one
+
+
+# Takes a client of redis-py, a connection, its state and the command.
+Converse: TypeAlias = Callable[[Any, Any, ConnectionState, Send], Coroutine[Any, Any, Any]]
 
 
 @dataclass
@@ -77,7 +81,7 @@ class Connections:
 
     def _begin(self) -> None:
         """Makes all that a forked process must not share with its parent."""
-        self._states: WeakKeyDictionary[Any, _State] = WeakKeyDictionary()
+        self._states: WeakKeyDictionary[Any, ConnectionState] = WeakKeyDictionary()
         self._spared: dict[Any, bool] = {}  # for each connection, whether the call of a handler is using it
         self._idle = Idle(self._blocks, self._drop)
         self._last: Any = None  # the connection of the last command
@@ -87,14 +91,14 @@ class Connections:
         self._owes_room = False  # the next connection that comes back is closed
         self._pid = os.getpid()
 
-    async def send(self, step: Send) -> Any:
-        """Makes one try at the current node, and returns the reply."""
+    async def send(self, step: Send, converse: Converse | None = None) -> Any:
+        """Makes one try at the current node, and returns the reply. A batch brings its own way to `converse`."""
         self._check_open()
         if self._pid != os.getpid():
             self._begin()
         attempt = _Attempt(is_after_close=self._closed)
         try:
-            return await self._send(step, attempt)
+            return await self._send(step, attempt, converse or _converse)
         except Exception as e:
             if self._closed and not attempt.is_after_close and not attempt.has_connection:
                 raise redis.ConnectionError(_UNSENT) from e
@@ -166,7 +170,7 @@ class Connections:
         self._states.pop(connection, None)
         self._spared[connection] = self._commands.is_in_handler()
         self._check_open()
-        state = _State(self._commands.node)
+        state = ConnectionState(self._commands.node)
         try:
             await _done(connection.on_connect())
             state.version = await _check_version(connection)
@@ -259,7 +263,7 @@ class Connections:
             raise
         return connection
 
-    async def _send(self, step: Send, attempt: _Attempt) -> Any:
+    async def _send(self, step: Send, attempt: _Attempt, converse: Converse) -> Any:
         connection = (None if attempt.is_after_close else await self._take()) or await self._dial()
         try:
             self._spared[connection] = self._commands.is_in_handler() and not step.waits
@@ -267,7 +271,7 @@ class Connections:
                 raise redis.ConnectionError(_UNSENT)
             attempt.has_connection = True
             self._last = connection
-            return await _converse(self.nodes[0], connection, self._states[connection], step)
+            return await converse(self.nodes[0], connection, self._states[connection], step)
         except redis.ResponseError as e:
             if is_full(e):  # an admin is refused only after the login
                 self._states.pop(connection, None)
@@ -301,8 +305,8 @@ async def _is_quiet(connection: Any) -> bool:
         return False
 
 
-async def _converse(node: Any, connection: Any, state: _State, step: Send) -> Any:
-    """Sends a command, with the words that the server's release knows."""
+def words_for(state: ConnectionState, step: Send) -> list[Any]:
+    """A command in the words that the server's release knows."""
     words = step.words
     if state.version.startswith("0.11."):
         if any(word is DUE_KEYWORD for word in words):  # in a transaction, it would store that as a further event
@@ -314,6 +318,11 @@ async def _converse(node: Any, connection: Any, state: _State, step: Send) -> An
             words = [*words[:3], *words[4:]]
         elif words[0] == "EPREAD" and words[-1] == WITHTRIMMED:  # it can't report trimmed events
             words = words[:-1]
+    return words
+
+
+async def _converse(node: Any, connection: Any, state: ConnectionState, step: Send) -> Any:
+    words = words_for(state, step)
     state.owed += 1
     await _done(connection.send_command(*words))
     try:

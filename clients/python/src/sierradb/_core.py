@@ -62,6 +62,7 @@ class Send(NamedTuple):
     waits: bool = False  # for events that may come, and holds up its connection
     hasty: bool = False  # another node may answer sooner
     since: float = 0.0  # when its first try began to wait
+    may_share: bool = False  # a batch with other commands
 
 
 class Give(NamedTuple):
@@ -109,6 +110,14 @@ _handler: ContextVar[object] = ContextVar("sierradb handler", default=None)  # s
 
 class Overdue(redis.TimeoutError):
     """A command has waited for its turn while no server answered those before it."""
+
+
+class Displaced(redis.RedisError):
+    """A command has got no reply, because its batch has failed before its turn. That says nothing about the command."""
+
+    def __init__(self, was_sent: bool) -> None:
+        super().__init__("An earlier command of the same connection has failed")
+        self.was_sent = was_sent
 
 
 class Full(redis.RedisError):
@@ -200,6 +209,7 @@ class Commands:
         has_logged = False  # other calls may get replies while this one gets none
         refusing: set[int] = set()
         since = time.monotonic() if timeout is None and not endless else math.inf
+        may_share = not (follows or once or is_raw)  # only the first try does, so that no call fails by another's fault
 
         def outcome(error: Exception) -> Exception:
             return unknown_outcome(error) if is_raw and landed else _outcome(error, events, landed, effect)
@@ -209,12 +219,17 @@ class Commands:
                 raise outcome(Closed())
             node, asked = self.node, time.monotonic()
             hasty = self.nodes > 1 and not (landed or follows or once)
+            step, may_share = Send(words, waits, hasty, since, may_share), False
             try:
-                reply = yield Send(words, waits, hasty, since)
+                reply = yield step
                 self.met, self.silent_since, self._has_logged_outage = True, math.inf, False
                 return reply
             except Overdue as e:
                 raise outcome(e) from None
+            except Displaced as e:
+                landed = landed or e.was_sent
+                silence += self._silence_of(asked, hasty)
+                continue
             except Full as e:
                 code, error = "BUSY", _explained(e.refusal)[1]
                 self.met, self.silent_since = True, math.inf
@@ -241,10 +256,7 @@ class Commands:
             elif code and not _may_pass(code, error) and not (code == "DBOPFAILED" and events):
                 raise outcome(error)
             tries, began = tries + 1, began or time.monotonic()  # a program that was busy has not waited yet
-            took, limit = time.monotonic() - asked, self.hasty if hasty else self.limit
-            if 0.9 * limit < took < 2 * limit:  # else the node has refused, or the program was busy
-                silence += took
-                self.silent_since = min(self.silent_since, asked)
+            silence += self._silence_of(asked, hasty)
             patience = self._patience_now() if timeout is None else timeout
             # Each node gets its chance, however long the one before took to fail.
             if (tries > self.nodes and time.monotonic() - began > patience) or (
@@ -260,6 +272,14 @@ class Commands:
                 began, silence = time.monotonic(), 0.0
             yield random.uniform(pause / 2, pause)  # so that calls which fail together don't come back together
             pause = min(2 * pause, 1.0)
+
+    def _silence_of(self, asked: float, hasty: bool) -> float:
+        """Notes and returns for how long a try that has failed has waited for a silent node."""
+        took, limit = time.monotonic() - asked, self.hasty if hasty else self.limit
+        if not 0.9 * limit < took < 2 * limit:  # the node has refused, or the program was busy
+            return 0.0
+        self.silent_since = min(self.silent_since, asked)
+        return took
 
     def _leave(self, node: int, error: Exception) -> None:
         """Fails over, unless another thread has done so. If the only address takes no new connection, the present ones

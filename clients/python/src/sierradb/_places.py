@@ -1,4 +1,4 @@
-"""Bounds how many commands an asyncio client has in flight."""
+"""Bounds how many commands and batches an asyncio client has in flight."""
 
 import asyncio
 from collections import OrderedDict
@@ -14,6 +14,7 @@ class Places:
     """
 
     def __init__(self, count: int) -> None:
+        self._size = count
         self._free = count
         self._waiting: OrderedDict[asyncio.Future[None], None] = OrderedDict()
         self._canceled = 0
@@ -21,6 +22,11 @@ class Places:
 
     def locked(self) -> bool:
         return self._free == 0
+
+    def is_batching_useful(self) -> bool:
+        """A call that is alone would only lose time. While most callers give up, batches would lengthen the line at the
+        server, where the client can't reorder it."""
+        return self._free < self._size and self._canceled < GIVEN_UP
 
     async def __aenter__(self) -> None:
         if self._free:

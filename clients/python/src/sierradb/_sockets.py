@@ -11,8 +11,11 @@ from typing import Any
 
 import redis
 import redis.asyncio
+from redis.connection import HiredisRespSerializer
+from redis.utils import HIREDIS_AVAILABLE
 
 PIECE = 16384  # bytes that a node must take within one timeout
+_serializer = HiredisRespSerializer()
 
 
 def _pieces(command: Iterable[Any]) -> Iterator[Any]:
@@ -67,7 +70,8 @@ class _Silence:
         self._loop = asyncio.get_running_loop()
         self._feed = reader.feed_data
         self._heard = 0.0
-        self._timer: asyncio.TimerHandle | None = None
+        self._limit = 0.0  # while a read waits
+        self._timer: asyncio.TimerHandle | None = None  # outlasts a read, so that the next ones need none of their own
         reader.feed_data = self._note  # type: ignore[method-assign, assignment, unused-ignore]
 
     def _note(self, data: bytes) -> None:
@@ -75,18 +79,21 @@ class _Silence:
         self._feed(data)
 
     def watch(self, limit: float) -> None:
-        self._heard = self._loop.time()
-        self._look(limit)
+        self._heard, self._limit = self._loop.time(), limit
+        if not self._timer:
+            self._look()
 
-    def _look(self, limit: float) -> None:
-        if self._loop.time() < self._heard + limit:
-            self._timer = self._loop.call_at(self._heard + limit, self._look, limit)
+    def _look(self) -> None:
+        self._timer = None
+        if not self._limit:
+            return
+        if self._loop.time() < self._heard + self._limit:
+            self._timer = self._loop.call_at(self._heard + self._limit, self._look)
         else:
             self._reader.set_exception(TimeoutError())  # redis-py takes that for its own timeout
 
     def stop(self) -> None:
-        if self._timer:
-            self._timer.cancel()
+        self._limit = 0.0
 
 
 class _Async(redis.asyncio.Connection):
@@ -131,9 +138,19 @@ class _Async(redis.asyncio.Connection):
         self._writer.transport.set_write_buffer_limits(PIECE)
         _limit_unsent(self._writer.get_extra_info("socket"))
 
+    def pack_command(self, *words: Any) -> list[bytes]:
+        """redis-py lets hiredis do this only for its blocking connections."""
+        packed: list[bytes] = _serializer.pack(*words) if HIREDIS_AVAILABLE else super().pack_command(*words)
+        return packed
+
     async def send_packed_command(self, command: Any, check_health: bool = True) -> None:
-        if sum(map(len, command)) <= PIECE:
-            await super().send_packed_command(command, check_health)
+        if self._writer and sum(map(len, command)) + self._writer.transport.get_write_buffer_size() <= PIECE // 2:
+            # The buffer takes this at once, also with the records of TLS. A timeout would cost a task in Python 3.11.
+            limit, self.socket_timeout = self.socket_timeout, None
+            try:
+                await super().send_packed_command(command, check_health)
+            finally:
+                self.socket_timeout = limit
             return
         for n, piece in enumerate(_pieces(command)):
             if n > 0 and not self.is_connected:  # redis-py would send the rest on a new connection

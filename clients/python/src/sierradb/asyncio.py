@@ -34,6 +34,7 @@ from . import (
     _worker,
 )
 from ._aggregate import Aggregate, Loaded
+from ._batches import Batches
 from ._cache import Cache
 from ._callbacks import refuse_deferred, refuse_unfinished
 from ._cause import cause_of
@@ -49,7 +50,6 @@ from ._lineage import Correlating, Tracing
 from ._move import MovePreview
 from ._once import Handled, View
 from ._pages import Page
-from ._places import Places
 from ._projection import Apply, ApplyBatch, Projection, query_of
 from ._query import Query, narrowing
 from ._read_model import AsyncReadModel
@@ -102,7 +102,7 @@ class SierraDB:
         self._shared, self._hasty = self._open(self._usual), self._open(self._hasty_options)
         self._commands.shared = self._shared, self._hasty
         self._following: set[Connections] = set()
-        self._free = Places(CONNECTIONS)
+        self._batches = Batches(self._commands, CONNECTIONS)
         self._closed = asyncio.Event()
 
     def append(
@@ -145,7 +145,7 @@ class SierraDB:
         strict: bool | None = None,
     ) -> Found:
         steps = _decide.find(self._commands, key, query, start, last, allow_deleted, strict)
-        found: Found = await anext(self._drive(steps))
+        found: Found = await self._first(steps)
         return found
 
     def append_unless(
@@ -266,15 +266,15 @@ class SierraDB:
         return self._drive(_follow.read_partition(self._commands, partition, start, stop, limit, only, allow_deleted))
 
     async def sequence(self, partition: int | str) -> int | None:
-        last: int | None = await anext(self._drive(self._commands.sequence(partition)))
+        last: int | None = await self._first(self._commands.sequence(partition))
         return last
 
     async def get(self, id: str) -> Event | None:
-        event: Event | None = await anext(self._drive(self._commands.get(id)))
+        event: Event | None = await self._first(self._commands.get(id))
         return event
 
     async def version(self, stream: str, *, partition_key: Key = None, strict: bool | None = None) -> int | None:
-        last: int | None = await anext(self._drive(self._commands.version(stream, partition_key, strict)))
+        last: int | None = await self._first(self._commands.version(stream, partition_key, strict))
         return last
 
     def streams(self, prefix: str = "") -> AsyncIterator[Stream]:
@@ -356,10 +356,10 @@ class SierraDB:
         return ReadModel(_model.Model(self._for_models, checkpoint, projection))
 
     async def wait_for_cluster(self, patience: Duration) -> None:
-        await anext(self._drive(self._commands.wait_for_cluster(patience)))
+        await self._first(self._commands.wait_for_cluster(patience))
 
     async def end(self) -> str:
-        position: str = await anext(self._drive(self._commands.end()))
+        position: str = await self._first(self._commands.end())
         return position
 
     async def first_version(self, stream: str, *, partition_key: Key = None) -> int:
@@ -416,7 +416,7 @@ class SierraDB:
         strict: bool | None = None,
     ) -> None:
         steps = _retention.keep(self._commands, prefix, stream, all_streams, max_age, max_length, force, strict)
-        await anext(self._drive(steps))
+        await self._first(steps)
 
     async def dry_run(
         self,
@@ -427,13 +427,13 @@ class SierraDB:
         max_age: timedelta | None = None,
         max_length: int | None = None,
     ) -> PolicyEffect:
-        effect: PolicyEffect = await anext(
-            self._drive(_retention.dry_run(self._commands, prefix, stream, all_streams, max_age, max_length))
+        effect: PolicyEffect = await self._first(
+            _retention.dry_run(self._commands, prefix, stream, all_streams, max_age, max_length)
         )
         return effect
 
     async def policies(self) -> list[Policy]:
-        policies: list[Policy] = await anext(self._drive(_retention.policies(self._commands)))
+        policies: list[Policy] = await self._first(_retention.policies(self._commands))
         return policies
 
     async def create_group(
@@ -544,48 +544,48 @@ class SierraDB:
         await worker.run()
 
     async def group_position(self, group: str) -> str:
-        at: str = await anext(self._drive(_groups.position(self._commands, group)))
+        at: str = await self._first(_groups.position(self._commands, group))
         return at
 
     async def group_consumers(self, group: str) -> list[GroupConsumer]:
-        consumers: list[GroupConsumer] = await anext(self._drive(_groups.consumers(self._commands, group)))
+        consumers: list[GroupConsumer] = await self._first(_groups.consumers(self._commands, group))
         return consumers
 
     def pending(self, group: str) -> AsyncIterator[PendingEvent]:
         return self._drive(_groups.pending(self._commands, group))
 
     async def retry_all(self, group: str) -> int:
-        count: int = await anext(self._drive(_groups.order(self._commands, "RETRY", group, "ALL")))
+        count: int = await self._first(_groups.order(self._commands, "RETRY", group, "ALL"))
         return count
 
     async def retry_events(self, group: str, *receipts: str) -> int:
-        count: int = await anext(self._drive(_groups.unpark(self._commands, "RETRY", group, receipts)))
+        count: int = await self._first(_groups.unpark(self._commands, "RETRY", group, receipts))
         return count
 
     def parked(self, group: str) -> AsyncIterator[Job]:
         return self._drive(_groups.parked(self._commands, group))
 
     async def replay_events(self, group: str, *receipts: str) -> int:
-        count: int = await anext(self._drive(_groups.unpark(self._commands, "REPLAY", group, receipts)))
+        count: int = await self._first(_groups.unpark(self._commands, "REPLAY", group, receipts))
         return count
 
     async def discard_all(self, group: str) -> int:
-        count: int = await anext(self._drive(_groups.order(self._commands, "DISCARD", group, "ALL")))
+        count: int = await self._first(_groups.order(self._commands, "DISCARD", group, "ALL"))
         return count
 
     async def discard_events(self, group: str, *receipts: str) -> int:
-        count: int = await anext(self._drive(_groups.unpark(self._commands, "DISCARD", group, receipts)))
+        count: int = await self._first(_groups.unpark(self._commands, "DISCARD", group, receipts))
         return count
 
     async def drop_group(self, group: str) -> None:
-        await anext(self._drive(_groups.order(self._commands, "DROP", group)))
+        await self._first(_groups.order(self._commands, "DROP", group))
 
     async def cluster(self) -> Cluster:
-        cluster: Cluster = await anext(self._drive(_cluster.state(self._commands)))
+        cluster: Cluster = await self._first(_cluster.state(self._commands))
         return cluster
 
     async def execute(self, *words: str | bytes | float, repeatable: bool = False) -> Any:
-        return await anext(self._drive(self._commands.execute(words, repeatable)))
+        return await self._first(self._commands.execute(words, repeatable))
 
     async def close(self) -> None:
         self._enter_loop()
@@ -612,7 +612,7 @@ class SierraDB:
     async def _append(self, stream: str, steps: _core.Steps) -> Any:
         """The public methods are no coroutines themselves, which would read their arguments only once they run."""
         with self._commands.spans.around("append", stream):
-            return await anext(self._drive(steps))
+            return await self._first(steps)
 
     async def _append_all(self, events: list[New], strict: bool | None) -> list[int]:
         appended: Appended = await self._append(events[0].stream, self._commands.commit(events, strict=strict))
@@ -627,9 +627,9 @@ class SierraDB:
     ) -> Result:
         with holding or contextlib.nullcontext():
             refuse_deferred("decider", decider, awaits=True)
-            steps = self._drive(_core.giving(asking))
+            steps = _core.giving(asking)
             async with cache._task_turn() if cache else contextlib.nullcontext():
-                while isinstance(step := await anext(steps), _decide.Decision):
+                while isinstance(step := await self._first(steps), _decide.Decision):
                     with step:
                         returned = step.call(decider)
                         step.take(await returned if inspect.isawaitable(returned) else returned)
@@ -641,8 +641,7 @@ class SierraDB:
         return _model.Client(self._commands, self._ask, asyncio.sleep, self._open, self._own_connections)
 
     async def _ask(self, asking: _core.Asked, own: Connections | WorkerConnections) -> Any:
-        async with contextlib.aclosing(self._drive(_core.giving(asking), own)) as given:  # or a task would close it
-            return await anext(given)
+        return await self._first(_core.giving(asking), own)
 
     def _own_connections(self) -> set[Connections]:
         self._enter_loop()
@@ -688,9 +687,17 @@ class SierraDB:
             self._following.discard(own)
             await own.close()
 
-    async def _drive(
-        self, steps: _core.Steps, own: Connections | WorkerConnections | None = None
-    ) -> AsyncGenerator[Any, None]:
+    async def _drive(self, steps: _core.Steps, own: Connections | None = None) -> AsyncGenerator[Any, None]:
+        while given := await self._advance(steps, own):
+            for value in given.values if isinstance(given, _core.GiveEach) else [given.value]:
+                yield value
+
+    async def _first(self, steps: _core.Steps, own: Connections | WorkerConnections | None = None) -> Any:
+        """The next value of `_drive`, without a generator, which the event loop would close in a task of its own."""
+        return (await self._advance(steps, own)).value
+
+    async def _advance(self, steps: _core.Steps, own: Connections | WorkerConnections | None) -> Any:
+        """Carries out steps up to the next `Give` or `GiveEach`, and returns that, or None at their end."""
         reply: Any = None
         fault: Exception | None = None
         while True:
@@ -698,22 +705,14 @@ class SierraDB:
             try:
                 step = steps.throw(fault) if fault else steps.send(reply)
             except StopIteration:
-                return
+                return None
             reply, fault = None, None
-            if isinstance(step, _core.Give):
-                yield step.value
-            elif isinstance(step, _core.GiveEach):
-                for value in step.values:
-                    yield value
+            if isinstance(step, _core.Send):
+                reply, fault = await self._send(step, own or (self._hasty if step.hasty else self._shared))
             elif isinstance(step, float):
                 await (asyncio.sleep(step) if self._commands.is_in_handler() else _comes(self._closed, step))
             else:
-                queued = not step.waits and self._free.locked()
-                async with contextlib.nullcontext() if step.waits else self._free:
-                    if queued and self._commands.is_overdue(step):
-                        fault = _core.Overdue("No server has answered the calls before this one")
-                    else:
-                        reply, fault = await self._send(step, own or (self._hasty if step.hasty else self._shared))
+                return step
 
     async def _send(self, step: _core.Send, to: Connections | WorkerConnections) -> tuple[Any, Exception | None]:
         """The reply to a command, or why there is none."""
@@ -721,7 +720,7 @@ class SierraDB:
         canceled = task.cancelling() if task else 0
         reply, fault = None, None
         try:
-            reply = await to.send(step)
+            reply = await self._batches.send(step, to)
         except redis.RedisError as e:
             fault = e
         # In Python 3.11 wait_for, which redis-py uses, forgets a cancellation that comes together with the reply.
