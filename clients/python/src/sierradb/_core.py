@@ -291,10 +291,12 @@ class Commands:
         return self.patience if self.met else min(self.patience, FIRST_CONTACT)
 
     def _check_new(self, new: New, strict: bool | None) -> None:
-        self.strictness.check_list("tags", new.tags, strict)
-        self.strictness.check_tags(texts("tags", new.tags), strict)
-        self.strictness.check_time(new.time, strict)
-        check_zone(new.due, strict)
+        if new.tags:
+            self.strictness.check_list("tags", new.tags, strict)
+            self.strictness.check_tags(texts("tags", new.tags), strict)
+        if new.time is not None or new.due is not None:
+            self.strictness.check_time(new.time, strict)
+            check_zone(new.due, strict)
         self.strictness.check_stream_id(new.stream, strict)
 
     def append(self, new: New, strict: bool | None = None) -> Steps:

@@ -3,7 +3,7 @@
 import re
 import sys
 from collections import defaultdict, deque
-from collections.abc import Container, Mapping
+from collections.abc import Container, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import is_dataclass
 from datetime import UTC, date, datetime
@@ -17,6 +17,8 @@ Times = Literal["instant", "offset", "zone"]
 
 _ADDRESS = re.compile(r" at 0x[0-9a-fA-F]+")
 _SCALARS = frozenset([str, int, float, bool, type(None), bytes, Decimal, UUID, date])
+_DEPTH = 8  # of `is_identical`, which does not notice that many ways lead to one object
+_TEXT = frozenset([str])
 _HASHES_OF_MUTABLES: tuple[object, ...] = (None, object.__hash__)  # a class that can change does not hash its values
 
 
@@ -31,12 +33,54 @@ def difference(value: Any, copy: Any, times: Times = "offset", unstored: Contain
     what two times must have in common: the instant, also the offset, or also the rules of the zone. The last is
     for a state, which later events change, so it must also keep the rules of its collections, and what it shares. The
     attributes and keys in `unstored` may differ."""
+    if times != "zone" and is_identical(value, copy):
+        return None
     seen = _Seen()
     seen.unstored = unstored
     try:
         return _find(value, copy, times, seen)
     except Exception:  # a long chain of objects, or a lazy attribute, proves no difference
         return None
+
+
+def is_identical(value: Any, copy: Any) -> bool:
+    """Whether all parts have the same types, values and offsets. It is quick, and False for all that is unusual."""
+    try:
+        return _are_identical([value], [copy], _DEPTH)
+    except Exception:
+        return False
+
+
+def _are_identical(values: Iterable[Any], copies: Iterable[Any], depth: int) -> bool:
+    for value, copy in zip(values, copies, strict=True):
+        kind = type(value)
+        if value is copy:
+            continue
+        if kind is not type(copy) or not depth:
+            return False
+        if kind in _SCALARS:
+            is_same = value == copy
+        elif kind is list or kind is tuple:
+            is_same = _are_identical(value, copy, depth - 1)
+        elif kind is dict:
+            is_same = _TEXT.issuperset(map(type, value)) and _have_identical_items(value, copy, depth)
+        elif kind is datetime:
+            is_same = _time_of(value, "offset") == _time_of(copy, "offset")
+        elif layout := _layout_of(kind):
+            fields = getattr(value, "__dict__", {})
+            is_same = bool(fields or layout[0]) and _have_identical_items(fields, getattr(copy, "__dict__", {}), depth)
+            for name in layout[0]:
+                part, other = getattr(value, name), getattr(copy, name)
+                is_same = is_same and (part is other or _are_identical([part], [other], depth - 1))
+        else:
+            return False
+        if not is_same:
+            return False
+    return True
+
+
+def _have_identical_items(value: dict[str, Any], copy: dict[str, Any], depth: int) -> bool:
+    return list(value) == list(copy) and _are_identical(value.values(), copy.values(), depth - 1)
 
 
 def _find(value: Any, copy: Any, times: Times, seen: _Seen) -> str | None:

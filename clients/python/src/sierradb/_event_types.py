@@ -1,6 +1,5 @@
 """Event types, which give the events of one name their data."""
 
-import json
 from codecs import BOM_UTF8
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
@@ -22,6 +21,7 @@ from ._events import (
     copied,
     is_schema,
     json_text,
+    new_with,
     scan,
     texts,
     value_of,
@@ -32,6 +32,8 @@ from ._pydantic import Declaration, codec_for, is_model
 from ._read_check import ReadCheck
 from ._refused_fields import without_refused
 from ._strict import check_flag
+
+_BACKSLASH = ord("\\")
 
 
 class Typed(Event, Generic[Data]):
@@ -87,7 +89,7 @@ class EventType(Generic[Data]):
         self._codec: Codec[Data] = codec_for(data, form)
         self._has_code = form.has_code
         self._times: Times = "instant" if in_utc else "offset"
-        self._model = Declaration(data) if is_model(data) else None
+        self._model = Declaration(data, self._codec) if is_model(data) else None
         self._is_declared = self._model is None and not isinstance(data, Codec)  # so its codec finds unknown fields
         self._codec_skipping = lru_cache(16)(partial(_codec_skipping, data, form))
         self._schema = schema
@@ -119,9 +121,11 @@ class EventType(Generic[Data]):
         quote the data."""
         value, failure = None, None
         try:
-            value, copy = self._round_trip(data)
-            if self._model:  # pydantic validates no default, so a Decimal may be 0, which `read` refuses as a number
-                value = json.loads(json_text(self._codec.encode(copy)))
+            value = self._model.write(data) if self._model else None
+            if value is None:
+                value, copy = self._round_trip(data)
+                if self._model:  # pydantic validates no default, so a Decimal may be 0, a number that `read` refuses
+                    value = _value_of(json_text(self._codec.encode(copy)))
             if value is None and self.name != FORGOTTEN:
                 raise Misfit("the data is None, which a reader takes for {}")
         except Exception as error:
@@ -130,47 +134,49 @@ class EventType(Generic[Data]):
             detail = f": {failure}" if isinstance(failure, Misfit) else ""  # other errors may quote the data
             raise _caused(without_data(TypeError(f"the data does not fit the event type {self.name}{detail}")), failure)
         own = texts("tags", self._tags(data)) if self._tags else ()
-        return New(
-            stream,
-            self.name,
-            value,
-            expected,
-            copied(dict(metadata) if isinstance(metadata, Mapping) else metadata) if metadata is not None else None,
-            id,
-            time,
-            tags=tuple(dict.fromkeys(own + texts("tags", tags))),
-            due=due,
-            partition_key=partition_key,
-            schema=self._schema,
-            skippable=self._skippable,
-            _type=self,
-        )
+        all_tags = own + texts("tags", tags)
+        if metadata is not None:
+            metadata = copied(dict(metadata) if isinstance(metadata, Mapping) else metadata)
+        fields = {
+            "stream": stream,
+            "name": self.name,
+            "data": value,
+            "expected": expected,
+            "metadata": metadata,
+            "id": id,
+            "time": time,
+            "tags": tuple(dict.fromkeys(all_tags)) if all_tags else (),
+            "due": due,
+            "partition_key": partition_key,
+            "schema": self._schema,
+            "skippable": self._skippable,
+            "_type": self,
+        }
+        return new_with(fields)
 
     def read(self, e: Event) -> Data:
         """The data of a stored event, in the present schema. It raises `Unreadable` for any other event."""
         if e.name != self.name:
             raise unreadable(e, f"is no {self.name}")
-        schema = e.metadata.get("schema") if type(e.metadata) is dict else None
-        if schema is not None and not is_schema(schema):
-            raise unreadable(e, "has a schema that is no small whole number from 1 on")
-        schema = 1 if schema is None else int(schema)
-        if schema != self._schema and schema not in self._upcasters:
-            raise unreadable(e, f"has the unknown schema {schema}: give its type an upcaster for that")
+        raw = e.raw_metadata  # it is worth parsing only if it has the word, or an escape that may hide the word
+        may_have_schema = "metadata" in e.__dict__ or raw.find(b"schema") >= 0 or _BACKSLASH in raw
+        schema = _schema_of(e) if may_have_schema else 1
+        if schema != self._schema:
+            if schema not in self._upcasters:
+                raise unreadable(e, f"has the unknown schema {schema}: give its type an upcaster for that")
+        elif self._model:
+            data: Data | None = self._model.read(e.payload)
+            if data is not None:
+                return data
         try:
-            text = e.payload.decode()
-            value, end = scan(text, 0)
-        except Exception:
-            value = None
-        try:
-            if value is None or end != len(text):  # the rare forms, such as white space, are left to the slower way
-                value = _json_of(e.payload)
+            value = _json_of(e.payload)
             if schema != self._schema or not self._is_declared:
                 return self._read_and_check(e, schema, value)
             try:
                 return self._codec.decode(value)
             except UnknownField:
-                data: Data = self._codec_skipping(_skippable_of(e)).decode(value)
-                return data
+                known: Data = self._codec_skipping(_skippable_of(e)).decode(value)
+                return known
         except Exception as error:
             failure = error
         raise self._refusal(e, schema, failure)
@@ -208,8 +214,8 @@ class EventType(Generic[Data]):
     def _round_trip(self, data: Data) -> tuple[Any, Data]:
         """The value that a reader's `json.loads` will give, and the data that it makes of that."""
         text = json_text(self._codec.encode(data))
-        value = json.loads(text)
-        copy = self._codec.decode(value if self._is_declared else json.loads(text))  # the code may change its value
+        value = _value_of(text)
+        copy = self._codec.decode(value if self._is_declared else _value_of(text))  # the code may change its value
         if self._has_code and (field := difference(data, copy, self._times, self._unstored)) is not None:
             raise Misfit(f"data{field} {CHANGES}")
         return value, copy
@@ -237,7 +243,7 @@ class EventType(Generic[Data]):
         except Unreadable:
             return False
         # The JSON tells True from 1, and has what an object hides. Only the data tells whether an order counts.
-        encoded = json.loads(json_text(self._codec.encode(stored)))
+        encoded = _value_of(json_text(self._codec.encode(stored)))
         if _unordered(encoded) != _unordered(new.data):
             return False
         return encoded == new.data or difference(stored, self._codec.decode(copied(new.data))) is None
@@ -257,6 +263,13 @@ def _unordered(value: Any) -> str:
     return "[" + ",".join(sorted(map(_unordered, value))) + "]" if type(value) is list else repr(value)
 
 
+def _schema_of(e: Event) -> int:
+    schema = e.metadata.get("schema") if type(e.metadata) is dict else None
+    if schema is not None and not is_schema(schema):
+        raise unreadable(e, "has a schema that is no small whole number from 1 on")
+    return 1 if schema is None else int(schema)
+
+
 def _skippable_of(e: Event) -> frozenset[str]:
     """The fields that the writer of an event has marked. A * among them is no wildcard."""
     names = e.metadata.get(SKIPPABLE) if type(e.metadata) is dict else None
@@ -271,7 +284,19 @@ def _caused(error: Error, failure: Exception) -> Error:
     return error
 
 
+def _value_of(text: str) -> Any:
+    """`json.loads` for the result of `json_text`, but fast."""
+    return scan(text, 0)[0]
+
+
 def _json_of(payload: bytes) -> Any:
+    try:
+        text = payload.decode()
+        value, end = scan(text, 0)
+        if value is not None and end == len(text):
+            return value
+    except Exception:
+        pass  # the rare forms, such as white space, are left to the slower way
     value = value_of(payload)
     if isinstance(value, bytes) or payload.startswith(BOM_UTF8):  # as in the other clients
         raise Misfit("the payload is no JSON")

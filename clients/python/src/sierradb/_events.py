@@ -2,6 +2,7 @@
 
 import json
 import json.scanner
+import os
 import re
 import uuid
 from collections.abc import Iterable, Iterator, Sequence
@@ -27,6 +28,7 @@ TIME_MIN, TIME_MAX = 1e8, 1e11
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _FLOAT_ERROR = 0.5e-6  # a smaller difference between two times comes from floating point
+_BYTES = (bytes, bytearray, memoryview)
 _IMMUTABLE = frozenset([str, int, float, bool, type(None), bytes])
 
 
@@ -85,6 +87,12 @@ class Event:
     @_UnlockedProperty
     def data(self) -> Any:
         return value_of(self.payload)
+
+
+# Few readers look at the metadata, which `once` gives to each event. So a reply leaves that field to this property. In
+# the body of the class, it would become the default of the field.
+Event.metadata = _UnlockedProperty(lambda e: value_of(e.raw_metadata))
+Event.metadata.__set_name__(Event, "metadata")
 
 
 @dataclass(frozen=True)
@@ -227,7 +235,7 @@ def fixed(event: New) -> New:
     """A copy that shares nothing that the caller could change. The data of a typed event is a copy already."""
     data = copied(event.data) if event._type is None else event.data
     tags = event.tags if isinstance(event.tags, str) else texts("tags", event.tags)
-    return _changed(event, data=data, metadata=copied(event.metadata), tags=tags)
+    return changed(event, data=data, metadata=copied(event.metadata), tags=tags)
 
 
 def copied(value: Any) -> Any:
@@ -245,15 +253,22 @@ def copied(value: Any) -> Any:
     return bytes(value) if isinstance(value, bytearray | memoryview) else value
 
 
-def _changed(event: New, **fields: Any) -> New:
+def changed(event: New, **fields: Any) -> New:
     """`dataclasses.replace`, but fast."""
+    return new_with(event.__dict__ | fields)
+
+
+def new_with(fields: dict[str, Any]) -> New:
+    """`New(**fields)` with all fields, but fast."""
     made = object.__new__(New)
-    object.__setattr__(made, "__dict__", vars(event) | fields)
+    object.__setattr__(made, "__dict__", fields)
     return made
 
 
 def texts(what: str, values: Iterable[str] | None) -> tuple[str, ...]:
     """Names, tags or prefixes. A string alone is one of them, and not its letters."""
+    if type(values) is tuple and not values:
+        return ()
     if isinstance(values, dict):
         raise TypeError(f'{what} is a dict, whose values would be lost; expected strings such as "course:1"')
     values = (values,) if isinstance(values, str) else tuple(values or ())
@@ -270,20 +285,33 @@ def hash_tag(stream: str) -> str:
 
 
 def named(event: New) -> New:
-    """The event with an id, so that it can be sent again."""
-    id, tags = str(event.id or uuid.uuid4()), texts("tags", event.tags)
-    return _changed(event, id=id, tags=tags, metadata=metadata_of(event), schema=None)
+    """The event with an id, so that it can be sent again, and with the bytes of its data and its metadata."""
+    id = str(event.id) if event.id else uuid_of(os.urandom(16), version=4)
+    data, metadata = _bytes_of(event.data), _bytes_of(metadata_of(event))
+    return changed(event, id=id, tags=texts("tags", event.tags), data=data, metadata=metadata, schema=None)
+
+
+def uuid_of(bits: bytes, version: int) -> str:
+    """`str(uuid.UUID(bytes=bits, version=version))`, but fast."""
+    digits = bits.hex()
+    variant = "89ab"[bits[8] >> 4 & 3]
+    return f"{digits[:8]}-{digits[8:12]}-{version}{digits[13:16]}-{variant}{digits[17:20]}-{digits[20:]}"
+
+
+def _bytes_of(value: Any) -> bytes | None:
+    """A node compares a repeat with the stored bytes, so their white space must be the same in all releases."""
+    if value is None:
+        return None
+    return bytes(value) if isinstance(value, _BYTES) else json_text(value).encode()
 
 
 def metadata_of(event: New) -> Any:
     """The metadata to store. It ends with the schema of the event, unless that is 1, and with its skippable fields."""
-    if event.schema is None:
+    if event.schema is None or (event.schema == 1 and event.metadata is None and not event.skippable):
         return event.metadata
     added = [] if event.schema == 1 else [f'"schema":{event.schema}']
     if event.skippable:
         added.append(f'"{SKIPPABLE}":[{",".join(map(quoted, event.skippable))}]')
-    if event.metadata is None and not added:
-        return None
     stored = compact(event.metadata) or b"{}"
     own = value_of(stored)
     if not isinstance(own, dict):
@@ -321,12 +349,13 @@ def words(event: New) -> list[Any]:
         words += ["TIMESTAMP", milliseconds(event.time)]
     if event.due is not None:
         words += [DUE_KEYWORD, due_milliseconds(event.due)]
-    for word, value in (("PAYLOAD", event.data), ("METADATA", event.metadata)):
-        if isinstance(value, bytes | bytearray | memoryview):
-            words += [word, bytes(value)]
-        elif value is not None:
-            words += [word, json_text(value)]
-    return words + [word for tag in event.tags for word in ("TAG", tag)]
+    if event.data is not None:
+        words += ["PAYLOAD", event.data]
+    if event.metadata is not None:
+        words += ["METADATA", event.metadata]
+    for tag in event.tags:
+        words += ["TAG", tag]
+    return words
 
 
 def _refuse(value: Any) -> None:
@@ -345,7 +374,7 @@ def compact(value: Any) -> bytes | None:
     """Bytes as they are, and any other value but None as JSON without white space or needless escapes."""
     if value is None:
         return None
-    if isinstance(value, bytes | bytearray | memoryview):
+    if isinstance(value, _BYTES):
         return bytes(value)
     text = _compact_text(value)
     return text.encode(errors="backslashreplace")  # that gives half of a surrogate pair its escape in JSON
@@ -354,6 +383,8 @@ def compact(value: Any) -> bytes | None:
 def quoted(text: str) -> str:
     """A JSON string with the escapes that the clients of all languages write."""
     escaped = text.replace("\\", "\\\\").replace('"', '\\"')
+    if escaped.isprintable():
+        return f'"{escaped}"'
     return '"' + re.sub(r"[\x00-\x1f]", lambda control: f"\\u{ord(control[0]):04x}", escaped) + '"'
 
 
@@ -387,7 +418,7 @@ def check_order(events: Sequence[New], takes_tags: bool) -> None:
 
 def event(e: dict[bytes, Any], position: str = "", more: bool = False) -> Event:
     """The event that a reply has."""
-    metadata, tags = e[b"metadata"], e.get(b"tags")
+    tags = e.get(b"tags")
     fields = {
         "id": e[b"event_id"].decode(),
         "stream": e[b"stream_id"].decode(),
@@ -395,12 +426,11 @@ def event(e: dict[bytes, Any], position: str = "", more: bool = False) -> Event:
         "version": e[b"stream_version"],
         "time": e[b"timestamp"] / 1000,
         "payload": e[b"payload"],
-        "metadata": value_of(metadata) if metadata else None,
         "partition": e[b"partition_id"],
         "sequence": e[b"partition_sequence"],
         "position": position,
         "more": more,
-        "raw_metadata": metadata,
+        "raw_metadata": e[b"metadata"],
         "tags": tuple(tag.decode() for tag in tags) if tags else (),
         "due": e[b"due"] / 1000 if b"due" in e else None,
         "commit_time": e[b"commit_time"] / 1000 if b"commit_time" in e else None,
@@ -411,7 +441,7 @@ def event(e: dict[bytes, Any], position: str = "", more: bool = False) -> Event:
 
 
 def event_with(fields: dict[str, Any]) -> Event:
-    """`Event(**fields)` with all fields, but fast: the __init__ of a frozen dataclass makes a call for each field."""
+    """`Event(**fields)`, but fast: the __init__ of a frozen dataclass makes a call for each field."""
     made = object.__new__(Event)
     object.__setattr__(made, "__dict__", fields)
     return made

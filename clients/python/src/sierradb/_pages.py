@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from itertools import islice, repeat
 from typing import Any
 
-from ._events import Event, IncompleteHistory, event_with, value_of
+from ._events import Event, IncompleteHistory, event_with
 from ._strict import check_flag
 
 WITHTRIMMED = "WITHTRIMMED"  # the last word of an EPREAD whose page must say if it has passed over a trimmed event
@@ -56,7 +56,6 @@ def events_of(reply: dict[bytes, Any], with_positions: bool = False) -> list[Eve
             "version": version,
             "time": time / 1000,
             "payload": data[start:end],
-            "metadata": value_of(metadata) if metadata else None,
             "partition": partition,
             "sequence": sequence,
             "position": position,

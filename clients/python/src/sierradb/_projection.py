@@ -7,7 +7,7 @@ from typing import Any, TypeAlias
 
 from ._callbacks import refuse_deferred, refuse_unfinished
 from ._cases import IGNORE, Origin, origin_of
-from ._events import Event, SierraError, event_with, texts, value_of, without_data
+from ._events import Event, SierraError, event_with, texts, without_data
 from ._forget import ERASED, FORGOTTEN
 from ._query import Query, QueryItem, filter_of, matches, narrowing
 from ._revisions import code_of
@@ -125,8 +125,7 @@ def _check_cases(origin: Origin | None, query: Query) -> None:
 def _for_handler(e: Event) -> Event:
     """A copy whose `data` and `metadata` a handler may change, since a retry needs the event as it is stored."""
     fields = vars(e).copy()
-    if e.raw_metadata:
-        fields["metadata"] = value_of(e.raw_metadata)
+    fields.pop("metadata", None)
     return event_with(fields)
 
 

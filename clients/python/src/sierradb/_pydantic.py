@@ -6,7 +6,20 @@ from functools import cached_property
 from typing import Any
 
 from ._codec import EMPTY_DEFAULTS, Codec, Form, Misfit, codec_of
+from ._difference import is_identical
 from ._read_check import Aliases
+
+# The parts of a core schema for which the strict mode takes only the JSON type that pydantic itself writes. It would
+# also take a number for a Decimal, and digits for a time.
+_EXACT = frozenset([
+    "model", "model-fields", "model-field", "definitions", "definition-ref", "default", "nullable", "list", "dict",
+    "none", "bool", "int", "float", "str", "uuid", "literal", "enum",
+])  # fmt: skip
+# With these, a field may be stored under a key that the model does not write, or its invalid value may be dropped.
+_INEXACT = (
+    "validation_alias", "serialization_alias", "serialization", "serialization_exclude", "serialization_exclude_if",
+    "computed_fields", "on_error", "missing", "root_model",
+)  # fmt: skip
 
 
 def is_model(kind: Any) -> bool:
@@ -30,9 +43,9 @@ def _codec_of_model(model: Any) -> Codec[Any]:
     The strict mode of pydantic would refuse each time and UUID behind a validator with mode="before". So an event type
     compares the stored JSON with that of the model, and refuses a value whose JSON type has changed."""
     pydantic = sys.modules["pydantic"]
-    if tuple(map(int, pydantic.VERSION.split(".")[:2])) < (2, 11):
+    if _version() < (2, 11):
         raise TypeError(f"{model.__name__} needs pydantic 2.11 or later: install sierradb[pydantic], or pass a Codec")
-    is_overridden = model.model_validate.__func__ is not pydantic.BaseModel.model_validate.__func__
+    is_overridden = _overrides_validate(model)
 
     def encode(data: Any) -> Any:
         return data.model_dump(mode="json", by_alias=True, warnings=False)  # a warning would quote the data
@@ -49,12 +62,57 @@ def _codec_of_model(model: Any) -> Codec[Any]:
     return Codec(encode, decode)
 
 
+def _version() -> tuple[int, ...]:
+    return tuple(map(int, sys.modules["pydantic"].VERSION.split(".")[:2]))
+
+
+def _overrides_validate(model: Any) -> bool:
+    return model.model_validate.__func__ is not sys.modules["pydantic"].BaseModel.model_validate.__func__
+
+
 class Declaration:
     """What the schema of a model tells. It is read at the first use, since a model may name a later class."""
 
-    def __init__(self, model: Any) -> None:
+    def __init__(self, model: Any, codec: Codec[Any]) -> None:
         self._model = model
+        self._decode = codec.decode
         self._to_json = sys.modules["pydantic_core"].to_json
+        self._from_json = sys.modules["pydantic_core"].from_json
+        self._overrides_dump = model.model_dump is not sys.modules["pydantic"].BaseModel.model_dump
+
+    def write(self, data: Any) -> Any:
+        """The JSON value of data that comes back from its bytes exactly as it is. None leaves the verdict to the slower
+        checks, which also word the errors."""
+        if type(data) is not self._model or self._overrides_dump:
+            return None
+        try:
+            text = data.__pydantic_serializer__.to_json(data, by_alias=True, warnings=False)
+            value = self._from_json(text, allow_inf_nan=False)
+            copy = self._decode(self._from_json(text) if self.has_code else value)  # the code may change its value
+        except Exception:
+            return None
+        return value if is_identical(data, copy) else None
+
+    def read(self, payload: bytes) -> Any:
+        """The data, if one call of pydantic proves that the payload has only known fields, each with its own JSON type.
+        None leaves the verdict to the slower checks."""
+        try:
+            if not self._is_exact or (self._has_floats and (b"NaN" in payload or b"Infinity" in payload)):
+                return None
+            return self._model.__pydantic_validator__.validate_json(payload, strict=True, extra="forbid")
+        except Exception:
+            return None
+
+    @cached_property
+    def _is_exact(self) -> bool:
+        if self.has_code or _version() < (2, 12):  # which has added the argument `extra`
+            return False
+        return all(map(_is_exact, _nodes(self._model.__pydantic_core_schema__)))
+
+    @cached_property
+    def _has_floats(self) -> bool:
+        """pydantic would take the words for which JSON has no number."""
+        return any(node["type"] == "float" for node in _nodes(self._model.__pydantic_core_schema__))
 
     def is_unchanged(self, stored: Any, data: Any) -> bool:
         """Whether the data gives the stored JSON again, so that its read has dropped, converted and made up nothing."""
@@ -68,7 +126,7 @@ class Declaration:
     @cached_property
     def has_code(self) -> bool:
         """Whether a read calls a function that may change the JSON, or generate a value."""
-        return any(
+        return _overrides_validate(self._model) or any(
             node["type"].startswith("function-")
             or node.get("default_factory", list) not in EMPTY_DEFAULTS
             or node.get("post_init")
@@ -85,6 +143,17 @@ class Declaration:
                 if any(read != written for read, written in names.items()):
                     aliases.setdefault(frozenset(names.values()), {}).update(names)
         return aliases
+
+
+def _is_exact(node: dict[str, Any]) -> bool:
+    choices = [*node.get("expected", ()), *(member.value for member in node.get("members", ()))]
+    return (
+        node["type"] in _EXACT
+        and not any(node.get(key) for key in _INEXACT)
+        and all(type(choice) is str for choice in choices)
+        and node.get("keys_schema", {"type": "str"}) == {"type": "str"}
+        and node.get("config", {}).get("extra_fields_behavior") != "allow"
+    )
 
 
 def _nodes(schema: Any) -> Iterator[dict[str, Any]]:
