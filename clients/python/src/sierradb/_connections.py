@@ -18,6 +18,7 @@ import redis
 from ._core import LOST, Commands, Full, Result, Send, is_full, unmet, unsent
 from ._events import DUE_KEYWORD, Closed
 from ._idle import Idle
+from ._packed_append import QUESTION, size_limit
 from ._pages import WITHTRIMMED
 from ._spread import resolve
 
@@ -50,6 +51,7 @@ class ConnectionState:
 
     node: int  # `Commands.node` at that time
     version: str = ""  # of the server
+    packed_max: int | None = None  # the bytes of a packed append; None until the node has been asked
     owed: int = 0  # replies; it rises before a command is sent, so that no interrupt can hide one
 
 
@@ -308,6 +310,8 @@ async def _is_quiet(connection: Any) -> bool:
 def words_for(state: ConnectionState, step: Send) -> list[Any]:
     """A command in the words that the server's release knows."""
     words = step.words
+    if step.unpacked and len(words[-1]) > (state.packed_max or 0):
+        words = step.unpacked()
     if state.version.startswith("0.11."):
         if any(word is DUE_KEYWORD for word in words):  # in a transaction, it would store that as a further event
             remedy = "upgrade all nodes, and send ECLUSTER UPGRADE"
@@ -321,7 +325,25 @@ def words_for(state: ConnectionState, step: Send) -> list[Any]:
     return words
 
 
+async def _ask_for_packing(connection: Any, state: ConnectionState) -> int:
+    """Only a connection that has a large transaction to send asks. A refusal is a no."""
+    replies = []
+    for words in ("HELLO",), QUESTION:
+        state.owed += 1
+        try:
+            await _done(connection.send_command(*words))
+            replies.append(await _done(connection.read_response()))
+        except redis.ResponseError:
+            replies.append({})
+        except LOST as e:
+            raise unmet(e) from e
+        state.owed -= 1
+    return size_limit(*replies)
+
+
 async def _converse(node: Any, connection: Any, state: ConnectionState, step: Send) -> Any:
+    if step.unpacked and state.packed_max is None:
+        state.packed_max = await _ask_for_packing(connection, state)
     words = words_for(state, step)
     state.owed += 1
     await _done(connection.send_command(*words))

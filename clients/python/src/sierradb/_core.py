@@ -40,6 +40,7 @@ from ._events import (
     texts,
     words,
 )
+from ._packed_append import EVENTS_MIN, packed, versions_of
 from ._pages import events_of
 from ._query import check_prefix
 from ._spans import Spans
@@ -63,6 +64,7 @@ class Send(NamedTuple):
     hasty: bool = False  # another node may answer sooner
     since: float = 0.0  # when its first try began to wait
     may_share: bool = False  # a batch with other commands
+    unpacked: Callable[[], list[Any]] | None = None  # gives the other form, if the last word has packed events
 
 
 class Give(NamedTuple):
@@ -200,6 +202,7 @@ class Commands:
         timeout: float | None = None,
         effect: str = "",
         is_raw: bool = False,
+        unpacked: Callable[[], list[Any]] | None = None,
     ) -> Asked:
         """Sends a command until it is answered. All commands here may be sent twice: reads change nothing, and events
         have ids. With `once`, a command that may have been carried out is not sent again. A `timeout` replaces the
@@ -209,7 +212,8 @@ class Commands:
         has_logged = False  # other calls may get replies while this one gets none
         refusing: set[int] = set()
         since = time.monotonic() if timeout is None and not endless else math.inf
-        may_share = not (follows or once or is_raw)  # only the first try does, so that no call fails by another's fault
+        # Only the first try does, so that no call fails by the fault of another one.
+        may_share = not (follows or once or is_raw or unpacked)
 
         def outcome(error: Exception) -> Exception:
             return unknown_outcome(error) if is_raw and landed else _outcome(error, events, landed, effect)
@@ -219,7 +223,7 @@ class Commands:
                 raise outcome(Closed())
             node, asked = self.node, time.monotonic()
             hasty = self.nodes > 1 and not (landed or follows or once)
-            step, may_share = Send(words, waits, hasty, since, may_share), False
+            step, may_share = Send(words, waits, hasty, since, may_share, unpacked), False
             try:
                 reply = yield step
                 self.met, self.silent_since, self._has_logged_outage = True, math.inf, False
@@ -324,10 +328,17 @@ class Commands:
         conditional = "UNLESS" in options
         takes_tags = conditional or any(new.tags for new in events)  # EMAPPEND also takes a stream named TAG
         check_order(events, takes_tags)
-        head = ["ETAPPEND" if takes_tags else "EMAPPEND", *options, key_of(events, key)]
-        arguments = [word for new in events for word in words(new)]
-        reply = yield from self.ask([*head, *arguments], events, conditional=conditional)
-        versions, position = [e[b"stream_version"] for e in reply[b"events"]], reply.get(b"position") or b""
+        head, key = ["ETAPPEND" if takes_tags else "EMAPPEND", *options], key_of(events, key)
+
+        def unpacked() -> list[Any]:
+            return [*head, key, *itertools.chain.from_iterable(map(words, events))]
+
+        if len(events) >= EVENTS_MIN and (argument := packed(events)):
+            asking = self.ask([*head, "PACKED", key, argument], events, conditional=conditional, unpacked=unpacked)
+        else:
+            asking = self.ask(unpacked(), events, conditional=conditional)
+        reply = yield from asking
+        versions, position = versions_of(reply[b"events"]), reply.get(b"position") or b""
         return Appended(versions, reply[b"partition_id"], reply[b"first_partition_sequence"], position.decode())
 
     def read(
