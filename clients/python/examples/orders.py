@@ -5,7 +5,20 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Any
 
-from sierradb import Event, EventType, Forgotten, ReadModel, SierraDB, Typed, batched, ignore, on, projection
+from sierradb import (
+    Event,
+    EventType,
+    Forgotten,
+    ReadModel,
+    SierraDB,
+    StatementQueue,
+    Typed,
+    batched,
+    ignore,
+    on,
+    projection,
+    queued,
+)
 
 
 @dataclass
@@ -29,22 +42,22 @@ Viewed = EventType("Viewed", View)
 
 
 def simple_orders(db: SierraDB, connect: Callable[[], Any]) -> ReadModel:
-    def place(sql: Any, e: Typed[Placement]) -> None:
+    def place(sql: StatementQueue, e: Typed[Placement]) -> None:
         insert = "INSERT INTO orders (id, customer, cents) VALUES (%s, %s, 0)"
-        sql.execute(insert, [e.stream, e.data.customer])
+        sql.queue(insert, [e.stream, e.data.customer])
 
-    def add_item(sql: Any, e: Typed[Item]) -> None:
+    def add_item(sql: StatementQueue, e: Typed[Item]) -> None:
         add = "UPDATE orders SET cents = cents + %s, last_item_at = %s WHERE id = %s"
-        sql.execute(add, [e.data.cents, datetime.fromtimestamp(e.time, UTC), e.stream])
+        sql.queue(add, [e.data.cents, datetime.fromtimestamp(e.time, UTC), e.stream])
 
     cases = projection(
         ["order-"],
         on(Placed, place),
         on(ItemAdded, add_item),
-        on(Forgotten, lambda sql, e: sql.execute("DELETE FROM orders WHERE id = %s", [e.stream])),
+        on(Forgotten, lambda sql, e: sql.queue("DELETE FROM orders WHERE id = %s", [e.stream])),
         ignore(Viewed),
     )
-    return db.read_model("orders", connect, **cases)
+    return db.read_model("orders", connect, **queued(cases))
 
 
 @dataclass

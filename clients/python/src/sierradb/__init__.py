@@ -34,7 +34,7 @@ from . import (
 from ._aggregate import Aggregate, Loaded
 from ._cache import Cache
 from ._callbacks import refuse_deferred, refuse_unfinished
-from ._cases import IGNORE, Case, Evolver, Worker, batched, ignore, ignore_others, on, projection
+from ._cases import IGNORE, Case, Evolver, Worker, batched, ignore, ignore_others, on, projection, queued
 from ._cause import cause_of
 from ._checkpoints import CHECKPOINT_TABLE_SQL, Checkpoint
 from ._cluster import Cluster, ClusterBucket, ClusterMove, ClusterNode, ClusterReplica
@@ -74,6 +74,7 @@ from ._pages import Page
 from ._positions import reached, refilter, since
 from ._projection import Apply, ApplyBatch, Projection, query_of
 from ._query import Query, QueryItem, narrowing
+from ._queue import StatementQueue
 from ._read_model import ReadModel
 from ._retention import Policy, PolicyEffect
 from ._runtime import Threads
@@ -135,6 +136,7 @@ __all__ = [
     "ReadModel",
     "SierraDB",
     "SierraError",
+    "StatementQueue",
     "Stream",
     "Time",
     "TraceContext",
@@ -152,6 +154,7 @@ __all__ = [
     "ignore_others",
     "on",
     "projection",
+    "queued",
     "reached",
     "refilter",
     "since",
@@ -531,7 +534,8 @@ class SierraDB:
         It may also be a `sessionmaker` of SQLAlchemy.
 
         `apply(connection, event)` or `apply_batch(connection, events)` runs in a transaction, which it must neither
-        commit nor roll back. `**projection(...)` gives these arguments from cases by event type.
+        commit nor roll back. `**projection(...)` gives these arguments from cases by event type, and
+        `**queued(projection(...))` saves the round trip of each statement.
         `on_forgotten(connection, event)` gets the notice of `forget` for each stream with the model's prefixes. A model
         without cases must give it, or `IGNORE`.
         Erased events are left out without `erased`, and snapshots unless a prefix begins with "snapshot-".

@@ -3,6 +3,7 @@
 import inspect
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
+from functools import wraps
 from typing import Any, Generic, NamedTuple, TypedDict, TypeVar
 
 from ._callbacks import refuse_deferred, refuse_unfinished
@@ -142,6 +143,7 @@ class _Skipped:
 
 _SKIPPED = _Skipped()
 _ORIGIN = "_sierradb_origin"  # an attribute of the handler and of the query of a projection
+_QUEUED = "_sierradb_queued"  # an attribute of the handler
 
 
 class _Ignore:
@@ -212,6 +214,8 @@ def batched(
     refuse_deferred("load", load, awaits=True)
     refuse_deferred("save", save, awaits=True)
     apply = cases["apply"]
+    if is_queued(apply):
+        raise TypeError("batched takes the result of projection, and does not go with queued")
     on_forgotten = cases.get("on_forgotten", apply)
 
     def finish(connection: Any, rows: Any, events: list[Event]) -> Any:
@@ -231,6 +235,25 @@ def batched(
     if origin := origin_of(apply):
         vars(apply_batch)[_ORIGIN] = origin._replace(ignores_notices=on_forgotten is IGNORE)
     return {"query": cases["query"], "apply_batch": apply_batch}
+
+
+def queued(cases: ProjectionArguments) -> ProjectionArguments:
+    """Gives each case of a projection a `StatementQueue` in place of the connection. Its `queue(statement, values)`
+    returns at once, and the runner sends the statements of a batch together, as far as the driver can. A case that
+    must read calls `connection()`, which first sends what is queued. With asyncio, only such a case is `async`."""
+    if "apply" not in cases:
+        raise TypeError("queued takes the result of projection, and does not go with batched")
+
+    @wraps(cases["apply"])
+    def apply(queue: Any, e: Event) -> Any:
+        return cases["apply"](queue, e)
+
+    vars(apply)[_QUEUED] = True
+    return {**cases, "apply": apply}
+
+
+def is_queued(handler: object) -> bool:
+    return getattr(handler, _QUEUED, False) is True
 
 
 def origin_of(part: object) -> Origin | None:

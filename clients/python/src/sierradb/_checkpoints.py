@@ -185,7 +185,7 @@ class RunCheckpoint:
         async with self._session(is_brief=True) as session:
             return await self._row.read(session, self._table)
 
-    async def swap(self, old: str, new: str, work: Callable[[Any], Awaitable[None]], watched: int = 0) -> bool:
+    async def swap(self, old: str, new: str, work: Callable[[Session], Awaitable[None]], watched: int = 0) -> bool:
         """Does the work and moves the checkpoint in one transaction, unless another instance has moved it. `watched`
         is the number of events for `writes`."""
         mark = _APPLYING + old
@@ -211,13 +211,13 @@ class RunCheckpoint:
         self._last = self._last._replace(position=new)
         return True
 
-    async def _work(self, session: Session, work: Callable[[Any], Awaitable[None]], identity: str) -> None:
+    async def _work(self, session: Session, work: Callable[[Session], Awaitable[None]], identity: str) -> None:
         """Only a successful query proves that a handler has ended the transaction: it no longer gives `identity`."""
         is_postgres = self._table.is_postgres
         identify = _TRANSACTION if is_postgres else self._row.query(self._table)
         await session.execute(_AS_USUAL if is_postgres else "SAVEPOINT sierradb")
         try:
-            await work(session.connection)
+            await work(session)
             await session.flush()
         except Exception as e:
             now = identity

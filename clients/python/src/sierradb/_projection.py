@@ -6,11 +6,13 @@ from itertools import groupby
 from typing import Any, TypeAlias
 
 from ._callbacks import refuse_deferred, refuse_unfinished
-from ._cases import IGNORE, Origin, origin_of
+from ._cases import IGNORE, Origin, is_queued, origin_of
 from ._events import Event, SierraError, event_with, texts, without_data
 from ._forget import ERASED, FORGOTTEN
 from ._query import Query, QueryItem, filter_of, matches, narrowing
+from ._queue import StatementQueue
 from ._revisions import code_of
+from ._sessions import Session
 from ._strict import VERDICT, Strictness, check_flag, is_strict
 
 Apply: TypeAlias = Callable[[Any, Event], object]
@@ -62,6 +64,7 @@ class Projection:
         self.is_strict = is_strict(strict)
         self._erased = erased
         self.awaits = awaits
+        self.is_queued = is_queued(apply)
         self._snapshots = any(prefix.startswith(_SNAPSHOTS) for prefix in query.prefixes)
         self.names = tuple(sorted({name for item in query.items for name in item.names} - {FORGOTTEN}))
         self._ignored = frozenset(origin.cases._ignored if origin and self.is_exhaustive else ()) - {FORGOTTEN}
@@ -136,27 +139,38 @@ class Work:
         self._calls = projection.calls(events)
         self._false_notice = projection.false_notice(events)
         self._awaits = projection.awaits
+        self._is_queued = projection.is_queued
         self.event: Event | None = None
 
-    async def __call__(self, connection: Any) -> None:
+    async def __call__(self, session: Session) -> None:
         if self._false_notice:
             self.event = self._false_notice
             raise SierraError(
                 f"{VERDICT}an event named Forgotten has data, but would count as the notice of forget; give your own "
                 "events another name. If it is a notice, give the read model strict=False"
             )
-        if self._awaits:
-            connection = _Watched(connection)
+        connection = _Watched(session.connection) if self._awaits else session.connection
+        if not self._is_queued:
+            await self._call_handlers(connection, connection)
+            return
+        queue = StatementQueue(session, connection, self._awaits)
+        try:
+            await self._call_handlers(queue, connection)
+        finally:
+            queue._has_ended = True
+        await queue._send()
+
+    async def _call_handlers(self, context: Any, connection: Any) -> None:
         for handler, arguments in self._calls:
             for argument in arguments:
                 self.event = argument[0] if type(argument) is list else argument
-                result = handler(connection, argument)
-                if self._awaits:
-                    if not inspect.isawaitable(result):
-                        text = "a handler can't have awaited its statements: define it with `async def`"
-                        raise without_data(TypeError(text))
+                result = handler(context, argument)
+                if self._awaits and result is not None and inspect.isawaitable(result):
                     result = await result
                     connection._check_awaited()
+                elif self._awaits and not self._is_queued:
+                    text = "a handler can't have awaited its statements: define it with `async def`"
+                    raise without_data(TypeError(text))
                 if result is not None:
                     refuse_unfinished("a handler", result)
 

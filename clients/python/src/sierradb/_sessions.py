@@ -7,11 +7,13 @@ its methods.
 import asyncio
 import inspect
 import os
+import re
+import sys
 import threading
 from collections.abc import AsyncIterator, Callable
 from concurrent.futures import Future
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
-from typing import Any
+from typing import Any, NamedTuple
 
 from . import _keepalive
 from ._cancellation import keeping_cancellation
@@ -22,7 +24,15 @@ _MISFIT = (
     "INVALIDARG the driver does not fit the client: use a blocking driver with sierradb.SierraDB, and one for asyncio "
     "with sierradb.asyncio.SierraDB"
 )
+_CHANGE = re.compile(r"\s*(INSERT|UPDATE|DELETE)\b", re.IGNORECASE)  # the executemany of SQLite takes little else
 _turns: dict[tuple[int, int], tuple[object, Future[None]]] = {}  # who has a connection, and the end of that turn
+
+
+class Run(NamedTuple):
+    """Consecutive calls of one queued statement, with the values of each. Only a single call may have no values."""
+
+    statement: str
+    rows: list[Any]
 
 
 async def result_of(returned: Any) -> Any:
@@ -195,8 +205,29 @@ class Session:
             await result_of(cursor.execute(statement))
             yield cursor
         finally:
-            with suppress(Exception):  # an open cursor of SQLite keeps its lock, even after its connection is closed
-                await result_of(cursor.close())
+            await _close(cursor)
+
+    async def send(self, runs: list[Run]) -> None:
+        """Executes queued statements in their order, in as few round trips as the driver allows."""
+        async with AsyncExitStack() as stack:
+            cursor = await result_of(self.connection.cursor())
+            stack.push_async_callback(_close, cursor)
+            if not _has_pipelines(self.driver):
+                await _send_runs(cursor, runs)
+                return
+            pipeline, failure = self.driver.pipeline(), None
+            try:
+                async with AsyncExitStack() as inside:
+                    is_async = hasattr(pipeline, "__aenter__")
+                    await result_of((inside.enter_async_context if is_async else inside.enter_context)(pipeline))
+                    try:
+                        await _send_runs(cursor, runs)
+                    except Exception as e:
+                        failure = e  # or psycopg would log a further error of the pipeline, which may quote an event
+            except Exception as e:
+                failure = failure or e
+            if failure:
+                raise failure
 
     async def text(self, query: str) -> str:
         async with self._executed(query) as cursor:
@@ -219,6 +250,25 @@ class Session:
             raise
         finally:
             await self.execute("RELEASE SAVEPOINT sierradb_peek")
+
+
+async def _close(cursor: Any) -> None:
+    with suppress(Exception):  # an open cursor of SQLite keeps its lock, even after its connection is closed
+        await result_of(cursor.close())
+
+
+def _has_pipelines(driver: Any) -> bool:
+    """psycopg has them if its libpq is of PostgreSQL 14 or later."""
+    return hasattr(driver, "pipeline") and bool(sys.modules["psycopg"].Pipeline.is_supported())
+
+
+async def _send_runs(cursor: Any, runs: list[Run]) -> None:
+    for statement, rows in runs:
+        if len(rows) > 1 and _CHANGE.match(statement):
+            await result_of(cursor.executemany(statement, rows))
+            continue
+        for row in rows:
+            await result_of(cursor.execute(statement, row) if row else cursor.execute(statement))
 
 
 class _Framework(Session):
@@ -270,6 +320,13 @@ class _SQLAlchemy(_Framework):
         core = await self._core()
         return int((await result_of(core.exec_driver_sql(statement))).rowcount)
 
+    async def send(self, runs: list[Run]) -> None:
+        await self.flush()
+        core = await self._core()
+        for statement, rows in runs:
+            for values in [rows] if len(rows) > 1 and _CHANGE.match(statement) else rows:
+                await result_of(core.exec_driver_sql(statement, values or None))
+
     async def text(self, query: str) -> str:
         core = await self._core()
         return str((await result_of(core.exec_driver_sql(query))).scalar_one())
@@ -317,6 +374,10 @@ class _Asyncpg(_Framework):
     async def execute(self, statement: str) -> int:
         count = (await self.connection.execute(statement)).rpartition(" ")[2]
         return int(count) if count.isdecimal() else 0
+
+    async def send(self, runs: list[Run]) -> None:
+        for statement, rows in runs:
+            await self.connection.executemany(statement, rows)
 
     async def text(self, query: str) -> str:
         return str(await self.connection.fetchval(query))

@@ -77,10 +77,49 @@ async def stray_async(r: Request, connect: Any, _: Any, events: list[sierradb.Ev
         await apply_async(r, other, events)
 
 
-def typed(r: Request, apply: Any) -> Any:
-    def type_of(name: str) -> Any:
-        return sierradb.EventType(name, make_dataclass("Empty", []))
+def type_of(name: str) -> Any:
+    return sierradb.EventType(name, make_dataclass("Empty", []))
 
+
+def queued(r: Request) -> Any:
+    table = r["model"]
+    marks = ["$1", "$2", "$3"] if DRIVER == "asyncpg" else ["?" if "sqlite" in DRIVER else "%s"] * 3
+    count = f"INSERT INTO {table} SELECT 'a', 0, 'Saw' || count(*) FROM {table}"
+
+    async def read_later(sql: Any, e: sierradb.Event) -> None:
+        with suppress(Exception) if e.name == "Hide" else nullcontext():
+            connection = await sql.connection()
+            if e.name == "Count":
+                await connection.execute(count)
+
+    def handle(sql: Any, e: sierradb.Event) -> Any:
+        statement, values = f"INSERT INTO {table} VALUES ({', '.join(marks)})", [e.stream, e.version, e.name]
+        match e.name:
+            case "Count" | "Hide" if AWAITS:
+                return read_later(sql, e)
+            case "Count":
+                return sql.connection().execute(count)
+            case "Hide":
+                with suppress(Exception):
+                    sql.connection()
+                return None
+            case "Rename":
+                statement, values = f"UPDATE {table} SET name = name || '+' WHERE stream = {marks[0]}", [e.stream]
+            case "Forgotten":
+                statement, values = f"DELETE FROM {table} WHERE stream = {marks[0]}", [e.stream]
+            case "Refused":
+                values = ["secret", 0, "Poison"]
+        sql.queue(statement, values)
+        values[-1] = "Poison"
+        return None
+
+    notice = sierradb.on(sierradb.Forgotten, handle) if r.get("notices") else sierradb.ignore(sierradb.Forgotten)
+    ignored = sierradb.ignore(*map(type_of, r.get("ignored", [])))
+    handled = [sierradb.on(type_of(name), handle) for name in r["cases"]]
+    return sierradb.queued(sierradb.projection([r["prefix"]], notice, ignored, *handled))
+
+
+def typed(r: Request, apply: Any) -> Any:
     async def load_later(*_: Any) -> list[sierradb.Event]:
         return []
 
@@ -128,7 +167,7 @@ def define(db: Any, r: Request, connect: Any) -> Any:
     else:
         options |= {"prefix": r.get("prefix", ""), "events": r.get("names")}
     if "cases" in r:
-        options = typed(r, apply)
+        options = queued(r) if r.get("handler") == "queued" else typed(r, apply)
     if r.get("allow_deleted"):
         options["allow_deleted"] = True
     return db.read_model(r["model"], connect, erased="erased" in r, idle_timeout=r["millis"] / 1000, **options)

@@ -1,0 +1,77 @@
+"""What the handlers of a queued projection get in place of the connection."""
+
+import copy
+from collections.abc import Mapping, Sequence
+from datetime import date, datetime
+from decimal import Decimal
+from typing import Any
+from uuid import UUID
+
+from ._connections import finish
+from ._events import without_data
+from ._sessions import Run, Session
+
+_IMMUTABLE = frozenset([str, int, float, bool, type(None), bytes, Decimal, UUID, date, datetime])
+
+
+class StatementQueue:
+    """Collects the statements of a batch, which the runner sends in their order. See `queued`."""
+
+    def __init__(self, session: Session, connection: Any, awaits: bool) -> None:
+        self._session = session
+        self._connection = connection
+        self._awaits = awaits
+        self._runs: list[Run] = []
+        self._failure: BaseException | None = None
+        self._has_ended = False
+
+    def queue(self, statement: str, values: Sequence[Any] | Mapping[str, Any] = ()) -> None:
+        """Adds one statement of SQL with the placeholders of the driver, and a copy of its values. It has no result, so
+        don't await it. If the statement fails, so does its batch."""
+        self._check_open()
+        if not isinstance(statement, str):
+            raise without_data(TypeError(f"queue takes the text of a statement, got a {type(statement).__name__}"))
+        row = _fixed(values)
+        if row and self._runs and self._runs[-1].statement == statement and self._runs[-1].rows[0]:
+            self._runs[-1].rows.append(row)
+        else:
+            self._runs.append(Run(statement, [row]))
+
+    def connection(self) -> Any:
+        """Sends what is queued, and returns the connection, which then shows the rows of all earlier events. With
+        asyncio, await it. Call it again for each read, since a connection that you keep sends no later statement."""
+        self._check_open()
+        sending = self._send()
+        return sending if self._awaits else finish(sending)
+
+    async def _send(self) -> Any:
+        """Raises an earlier failure again, because a handler may have caught that."""
+        if self._failure:
+            raise self._failure
+        runs, self._runs = self._runs, []
+        try:
+            if runs:
+                await self._session.send(runs)
+        except BaseException as e:
+            self._failure = e if isinstance(e, Exception) else without_data(RuntimeError("the queue was interrupted"))
+            raise
+        return self._connection
+
+    def _check_open(self) -> None:
+        if self._has_ended:
+            raise without_data(RuntimeError("the batch of this queue has ended: use a queue only inside its handler"))
+
+
+def _fixed(values: Any) -> tuple[Any, ...] | dict[str, Any]:
+    if isinstance(values, (list, tuple)):
+        is_flat = _IMMUTABLE.issuperset(map(type, values))
+        return tuple(values if is_flat else map(_copy_of, values))
+    if isinstance(values, Mapping):
+        return {name: _copy_of(value) for name, value in values.items()}
+    raise without_data(TypeError(f"queue takes the values as a list or a dict, got a {type(values).__name__}"))
+
+
+def _copy_of(value: Any) -> Any:
+    if type(value) in _IMMUTABLE:
+        return value
+    return bytes(value) if isinstance(value, memoryview) else copy.deepcopy(value)
