@@ -20,6 +20,7 @@ from ._core import PAGE, Asked, Commands
 from ._events import Event, Key, SierraError, keyed
 from ._filter_change import FilterCheck
 from ._forget import ERASED
+from ._progress import Watch
 from ._projection import Projection
 from ._selection import partition_key_of
 
@@ -105,18 +106,24 @@ class Wait:
     async def run(self, stream: str | None, key: Key) -> None:
         if stream is None and key is not None:
             raise ValueError("partition_key goes with a stream")
-        if not self._awaits:
-            await self._poll(stream, key)
-            return
-        try:
-            async with asyncio.timeout(self._time_left()) as limit:
-                await self._poll(stream, key)
-        except TimeoutError:
-            if limit.expired():
-                raise self._behind() from None
-            raise
+        with Watch(self._model.name, self._may_end_at, self._awaits) as watch:
+            if not self._awaits:
+                await self._poll(stream, key, watch)
+                return
+            try:
+                async with asyncio.timeout(self._time_left()) as limit:
+                    await self._poll(stream, key, watch)
+            except TimeoutError:
+                if limit.expired():
+                    raise self._behind() from None
+                raise
 
-    async def _poll(self, stream: str | None, key: Key) -> None:
+    def _may_end_at(self, position: str) -> bool:
+        """Any commit may be enough while the backlog is being measured."""
+        return not self._backlog.first or self._backlog.is_reached_by(position)
+
+    async def _poll(self, stream: str | None, key: Key, watch: Watch) -> None:
+        """Only a runner in another process needs the polling."""
         if stream is not None and await self._exists(stream, key):
             self._backlog.partitions = ",".join([partition_key_of(stream, key)] * 2)  # a list gets positions
             await self._backlog.measure(await self._position())
@@ -128,7 +135,7 @@ class Wait:
             left = self._deadline - time.monotonic()
             if left <= 0:
                 raise self._behind()
-            await self._model.client.sleep(min(pause, left))
+            await watch.pause(min(pause, left))
             before, at = at, await self._position()
             if self._backlog.is_reached_by(at):
                 return

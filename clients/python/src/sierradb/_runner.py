@@ -19,6 +19,7 @@ from ._forks import ForkGuard
 from ._model import Model
 from ._pages import refuse_trimmed, reporting_trims
 from ._positions import digest_of, split_checkpoint
+from ._progress import note_commit
 from ._projection import Work
 from ._strict import log
 
@@ -139,6 +140,7 @@ class Runner:
                 raise self._stuck(events, work.event, to.stored, e) from e
         else:
             if won:
+                note_commit(self._model.name, to.position)
                 self._log_beginning(at, to.stored)
             self._at, self._failures, self._model.failure = to, 0, None
             self._logged.clear()
