@@ -2,6 +2,7 @@
 
 import os
 import pathlib
+import random
 import re
 from uuid import uuid4
 
@@ -56,6 +57,43 @@ def test_deleted_events_are_left_out_if_that_is_allowed():
     db.trim(f"{recorder.prefix}cart", keep=0)
     recorder.insert_events([StoredEvent("cart", 5, "Shop:Cart.E", b"")])
     assert [e.originator_version for e in recorder.select_events("cart")] == [5]
+
+
+def recorders(count):
+    """Those of so many processes of one application."""
+    application = str(uuid4())
+    datastores = (sierra.SierraDBDatastore(os.environ["SIERRADB_URL"], application, text_ids=True) for _ in range(count))
+    return [sierra.SierraDBApplicationRecorder(datastore) for datastore in datastores]
+
+
+def test_a_save_of_a_new_or_loaded_aggregate_reads_nothing(monkeypatch):
+    monkeypatch.setattr(sierra.records, "_RECENT_FOR", 3600)
+    monkeypatch.setattr(sierra.records.SierraDBRecorder, "_end", lambda *_: pytest.fail("a save has read its stream"))
+    one, other = recorders(2)
+    for version in 1, 2:
+        one.insert_events([StoredEvent("cart", version, "Shop:Cart.E", b"")])
+    other.select_events("cart")
+    other.insert_events([StoredEvent("cart", 3, "Shop:Cart.E", b"")])
+    assert [e.originator_version for e in one.select_events("cart")] == [1, 2, 3]
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_a_wrong_guess_of_the_end_changes_no_outcome(seed, monkeypatch):
+    monkeypatch.setattr(sierra.records, "_RECENT_FOR", 3600)
+    draw, processes = random.Random(seed), recorders(3)
+    stored = {f"cart-{n}": [] for n in range(6)}
+    for _ in range(120):
+        recorder, id = draw.choice(processes), draw.choice(list(stored))
+        numbers = stored[id]
+        number = max((numbers[-1] if numbers else 0) + draw.choice([-2, -1, 0, 1, 1, 1, 3]), 0)
+        if draw.random() < 0.3:
+            assert [e.originator_version for e in recorder.select_events(id)] == numbers
+        elif numbers and number <= numbers[-1]:
+            with pytest.raises(IntegrityError):
+                recorder.insert_events([StoredEvent(id, number, "Shop:Cart.E", b"")])
+        else:
+            recorder.insert_events([StoredEvent(id, number, "Shop:Cart.E", b"")])
+            numbers.append(number)
 
 
 def test_settings_are_named():

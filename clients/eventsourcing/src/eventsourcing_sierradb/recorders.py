@@ -81,8 +81,11 @@ class SierraDBAggregateRecorder(SierraDBRecorder, AggregateRecorder):
                 events = db.read(stream, strict=False) if gt is None else reversed(list(self._back(stream, gt, lte)))
                 found = self._up_to_end(stream, events, gt, lte)
             selected = list(islice(found, limit))
-        for e in selected:
-            self.datastore.note(e.sequence)
+        if selected:
+            last = selected[0 if desc else -1]
+            self.datastore.note(last.sequence)
+            if lte is None:
+                self.datastore.note_record(stream, number_of(last), last.version)
         return [StoredEvent(originator_id, number_of(e), e.name, e.payload) for e in selected]
 
     def _check_gap(self, stream: str, number: int) -> None:

@@ -1,5 +1,6 @@
 """What all recorders share: where an application lives, and streams whose records have numbers that only grow."""
 
+import time
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import Any, NamedTuple
@@ -25,6 +26,9 @@ from sierradb import (
 TAGGED, UNTAGGED = "tagged", "decisions"
 # The codes of the errors that a subscription waits out.
 TEMPORARY = {"BUSY", "UNAVAILABLE", "LOADING", "NOTLEADER", "TIMEOUT"}
+_RECENT_MAX = 10_000  # streams
+# Seconds. After a restore, another record may have the same version, but no restore is that quick.
+_RECENT_FOR = 1.0
 _ALLOW_DELETED = "If no state depends on deleted events, set SIERRADB_ALLOW_DELETED=y"
 
 
@@ -49,6 +53,7 @@ class SierraDBDatastore:
         self._url, self._options = url, options
         self.db = self.connect()
         self._seen = 0  # how many events the partition is known to have had
+        self._recent: dict[str, tuple[int, int, float]] = {}  # a record of each stream: its number, version and expiry
 
     def connect(self) -> SierraDB:
         """Another client, which can be closed alone."""
@@ -65,6 +70,20 @@ class SierraDBDatastore:
     def note(self, sequence: int) -> None:
         """Remembers an event that this program has read or written."""
         self._seen = max(self._seen, sequence + 1)
+
+    def note_record(self, stream: str, number: int, version: int) -> None:
+        """Remembers a record that may be the last one of its stream."""
+        if len(self._recent) >= _RECENT_MAX:
+            self._recent.clear()
+        self._recent[stream] = number, version, time.monotonic() + _RECENT_FOR
+
+    def end_before(self, stream: str, number: int) -> tuple[int | None, Expected] | None:
+        """The number and the version at which a stream probably ends if a record is the next one, or None if only a
+        read can tell. An append that expects that version fails if the guess is wrong."""
+        last, version, expiry = self._recent.get(stream, (0, 0, 0.0))
+        if number == last + 1 and time.monotonic() < expiry:
+            return last, version
+        return (None, None) if number in (0, 1) else None
 
     def has_lost_events(self) -> bool:
         """Whether the partition now ends before an event that was noted, as it can after a restore."""
@@ -187,9 +206,12 @@ class SierraDBRecorder:
             events, again = self._checked(records, again), True
             with translated():
                 try:
-                    first = self.datastore.db.commit(events, strict=False).sequence + 1
+                    appended = self.datastore.db.commit(events, strict=False)
                 except WrongVersion:
                     continue  # what was appended meanwhile may have lower numbers
+            for record, version in zip(records, appended.versions, strict=True):
+                self.datastore.note_record(record.stream, record.number, version)
+            first = appended.sequence + 1
             self.datastore.note(first + len(records) - 2)
             return list(range(first, first + len(records)))
         return []
@@ -198,13 +220,15 @@ class SierraDBRecorder:
         """Is called before a record that leaves numbers out."""
 
     def _checked(self, records: Sequence[Record], again: bool) -> list[New]:
-        """The events for records, which expect their streams to stay as they are now."""
+        """The events for records, which expect their streams to stay as they are now. A first try guesses where a stream
+        ends, if it can, so that a save takes one round trip."""
         events = []
         numbers: dict[str, int | None] = {}
         for stream, number, name, data in records:
             expected: Expected = "any"
             if stream not in numbers:
-                numbers[stream], expected = self._end(stream, again)
+                guess = None if again else self.datastore.end_before(stream, number)
+                numbers[stream], expected = guess or self._end(stream, again)
             last = numbers[stream]
             if number < 0 or (last is not None and number <= last):
                 raise IntegrityError(f"{stream} is at {last}, and {number} does not come after that")
