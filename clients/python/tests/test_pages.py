@@ -23,7 +23,7 @@ def direct(server: Server) -> SierraDB:
 
 def fields(events: Any) -> list[dict[str, Any]]:
     """Events compare equal without their keys and transactions."""
-    return [vars(e) for e in events]
+    return [dataclasses.asdict(e) for e in events]
 
 
 @either_client
