@@ -1,0 +1,107 @@
+"""Queued statements, and the wake of `wait`. clients/cases/read-models.json has what all clients share."""
+
+import asyncio
+import sqlite3
+from contextlib import closing
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+from typing import Any
+from uuid import uuid4
+
+import aiosqlite
+import pytest
+
+import sierradb.asyncio
+from servers import wait_for
+from sierradb import EventType, Forgotten, SierraDB, SierraError, _progress, batched, ignore, on, projection, queued
+
+
+@dataclass
+class Move:
+    cents: int
+
+
+Moved = EventType("Moved", Move)
+
+
+@pytest.fixture
+def stream(db: SierraDB, database: Path) -> str:
+    """It has three events, and the database has a table for them."""
+    with closing(sqlite3.connect(database)) as sql:
+        sql.execute("CREATE TABLE moves (value)")
+    stream = str(uuid4())
+    db.commit([Moved.new(stream, Move(cents)) for cents in (1, 2, 3)])
+    return stream
+
+
+def cases(stream: str, handle: Any) -> Any:
+    return queued(projection([stream], on(Moved, handle), ignore(Forgotten)))
+
+
+def values_in(database: Path) -> list[Any]:
+    with closing(sqlite3.connect(database)) as sql:
+        return [value for (value,) in sql.execute("SELECT value FROM moves")]
+
+
+def test_a_value_is_copied_and_a_queue_ends_with_its_batch(db: SierraDB, database: Path, stream: str) -> None:
+    shared, kept = bytearray(1), []
+
+    def handle(sql: Any, e: Any) -> None:
+        shared[0] = e.data.cents
+        sql.queue("INSERT INTO moves VALUES (:value)", {"value": shared})
+        kept.append(sql)
+
+    db.read_model("m", partial(sqlite3.connect, database), **cases(stream, handle)).catch_up()
+    assert values_in(database) == [b"\1", b"\2", b"\3"]
+    for late in partial(kept[0].queue, "DELETE FROM moves"), kept[0].connection:
+        with pytest.raises(RuntimeError, match="only inside its handler"):
+            late()
+
+
+@pytest.mark.parametrize(("arguments", "cause"), [(["SELECT ?", "a"], "a list or a dict"), ([None], "the text of")])
+def test_wrong_arguments_are_named(db: SierraDB, database: Path, stream: str, arguments: Any, cause: str) -> None:
+    wrong = cases(stream, lambda sql, _: sql.queue(*arguments))
+    with pytest.raises(SierraError, match=f"^STUCK .*{cause}"):
+        db.read_model("m", partial(sqlite3.connect, database), **wrong).catch_up()
+
+
+def test_queued_does_not_go_with_batched() -> None:
+    with pytest.raises(TypeError, match="does not go with queued"):
+        batched(cases("a", print), print, print)
+    with pytest.raises(TypeError, match="does not go with batched"):
+        queued(batched(projection(["a"], ignore(Forgotten)), print, print))
+
+
+@pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
+def test_a_statement_on_the_connection_must_be_awaited(address: str, database: Path, stream: str) -> None:
+    async def handle(sql: Any, _: Any) -> None:
+        (await sql.connection()).execute("INSERT INTO moves VALUES (0)")
+
+    async def main() -> None:
+        async with sierradb.asyncio.SierraDB(address) as db:
+            await db.read_model("m", partial(aiosqlite.connect, database), **cases(stream, handle)).catch_up()
+
+    with pytest.raises(SierraError, match=r"^STUCK .*without awaiting"):
+        asyncio.run(main())
+
+
+@pytest.mark.parametrize("awaits", [False, True])
+def test_a_runner_wakes_a_wait(db: SierraDB, address: str, database: Path, stream: str, awaits: bool, monkeypatch: Any):
+    """The wait would not look again by itself."""
+    pause, pauses = _progress.Watch.pause, []
+    monkeypatch.setattr(_progress.Watch, "pause", lambda watch, _: pauses.append(watch.woken) or pause(watch, 30))
+    moves = cases(stream, lambda sql, e: sql.queue("INSERT INTO moves VALUES (?)", [e.data.cents]))
+    model = db.read_model("m", partial(sqlite3.connect, database), **moves)
+
+    async def main() -> None:
+        async with sierradb.asyncio.SierraDB(address) as other:
+            same = other.read_model("m", partial(aiosqlite.connect, database), **moves)
+            waiting = asyncio.create_task(same.wait(60) if awaits else asyncio.to_thread(model.wait, 60))
+            await asyncio.to_thread(wait_for, lambda: pauses)
+            await asyncio.to_thread(model.catch_up)
+            await waiting
+
+    asyncio.run(main())
+    assert values_in(database) == [1, 2, 3]
+    assert pauses[0].result(timeout=0) is None
