@@ -1,17 +1,21 @@
 """Callbacks that would return without having run. Their events would count as done."""
 
 import inspect
-from types import AsyncGeneratorType, CoroutineType, GeneratorType
+from types import AsyncGeneratorType, CoroutineType, FunctionType, GeneratorType
 
 from ._events import without_data
 
 _UNFINISHED = (AsyncGeneratorType, CoroutineType, GeneratorType)
+_DEFERS = inspect.CO_GENERATOR | inspect.CO_ASYNC_GENERATOR | inspect.CO_COROUTINE
 _ADVICE = "use sierradb.asyncio for `async def`, and no `yield`"
 
 
 def refuse_deferred(name: str, callback: object, *, awaits: bool = False) -> None:
     """Raises TypeError if it is known before any call. `awaits` says that the client awaits what a callback returns."""
-    if callback is not None and not callable(callback):
+    is_plain = type(callback) is FunctionType and not (callback.__code__.co_flags & _DEFERS or vars(callback))
+    if callback is None or is_plain:  # `inspect` takes microseconds, and each decision asks
+        return
+    if not callable(callback):
         raise TypeError(f"{name} must be callable, got {type(callback).__name__}")
     generates = inspect.isgeneratorfunction(callback) or inspect.isasyncgenfunction(callback)
     if generates or (inspect.iscoroutinefunction(callback) and not awaits):

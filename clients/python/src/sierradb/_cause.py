@@ -6,6 +6,7 @@ import uuid
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 
+from ._events import canonical
 from ._groups import Job
 from ._id_from import id_from
 from ._lineage import Lineage, lineage_of
@@ -70,7 +71,7 @@ def cause_of(strictness: Strictness, given: Job | str | uuid.UUID, strict: bool 
             f"got another {type(given).__name__}"
         )
     try:
-        id = str(uuid.UUID(str(given)))
+        id = canonical(given)
     except ValueError:
         raise ValueError(
             f"the request {given!r} is no UUID: for another key, pass id_from(namespace, key), with a fixed UUID as "
@@ -79,4 +80,4 @@ def cause_of(strictness: Strictness, given: Job | str | uuid.UUID, strict: bool 
     if id in running_job.get():
         mistake = "once has got the id of a job, so the ids of two groups can collide and the lineage is lost"
         strictness.suspect(f"{mistake}; pass the job itself, or strict=False", strict)
-    return Cause(lineage_of(id, b""))
+    return Cause(Lineage(id, id, None))

@@ -2,13 +2,12 @@
 
 import math
 import time
-from dataclasses import replace
 from typing import Any
 
 from ._aggregate import Aggregate, Loaded, load
 from ._core import Asked, Asking, Commands, Effects
 from ._decide import ask_decider, back_off, check_guarded
-from ._events import Appended, Event, IncompleteHistory, Key, New, SierraError, WrongVersion, keyed
+from ._events import Appended, Event, IncompleteHistory, Key, New, SierraError, WrongVersion, changed, keyed
 from ._history import visit
 from ._strict import check_flag
 
@@ -71,12 +70,12 @@ def _expecting(stream: str, key: Key, version: int | None, decision: list[New]) 
         if e.partition_key is not None and str(e.partition_key).lower() != str(key).lower():
             raise SierraError(f"INVALIDARG event {i} has a partition key of its own: give the key to decide_stream")
         if e.stream != stream:
-            events.append(replace(e, partition_key=key))
+            events.append(changed(e, partition_key=key))
             continue
         if e.expected != "any":
             raise SierraError(
                 f"INVALIDARG event {i} has an expected version, which decide_stream sets itself: leave it out"
             )
-        events.append(replace(e, partition_key=key, expected=version))
+        events.append(changed(e, partition_key=key, expected=version))
         version = 0 if version is None else version + 1
     return events

@@ -29,6 +29,7 @@ TIME_MIN, TIME_MAX = 1e8, 1e11
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _FLOAT_ERROR = 0.5e-6  # a smaller difference between two times comes from floating point
 _BYTES = (bytes, bytearray, memoryview)
+is_canonical = re.compile(r"[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}").fullmatch
 _IMMUTABLE = frozenset([str, int, float, bool, type(None), bytes])
 
 
@@ -289,6 +290,12 @@ def named(event: New) -> New:
     id = str(event.id) if event.id else uuid_of(os.urandom(16), version=4)
     data, metadata = _bytes_of(event.data), _bytes_of(metadata_of(event))
     return changed(event, id=id, tags=texts("tags", event.tags), data=data, metadata=metadata, schema=None)
+
+
+def canonical(id: object) -> str:
+    """A UUID in the form that a node gives it. It raises ValueError for anything else."""
+    text = str(id)
+    return text if is_canonical(text) else str(uuid.UUID(text))
 
 
 def uuid_of(bits: bytes, version: int) -> str:

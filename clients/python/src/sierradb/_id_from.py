@@ -3,6 +3,8 @@
 import hashlib
 import uuid
 
+from ._events import canonical, uuid_of
+
 
 def id_from(cause: str | uuid.UUID, purpose: str) -> str:
     """An event id that is the same each time a cause is handled, so that the event is stored once. `cause` is the id of
@@ -13,11 +15,11 @@ def id_from(cause: str | uuid.UUID, purpose: str) -> str:
     if not isinstance(purpose, str):
         raise TypeError(f'purpose is a {type(purpose).__name__}, expected a text such as "invoice"')
     try:
-        cause = uuid.UUID(str(cause))
+        cause = canonical(cause)
     except ValueError:
         raise ValueError(
             f"cause is {cause!r}, expected a UUID such as event.id: for another key, pass a fixed UUID as the cause, "
             "and make the key a part of the purpose"
         ) from None
     digest = hashlib.md5(f"{purpose} {cause}".encode(), usedforsecurity=False).digest()
-    return str(uuid.UUID(bytes=digest, version=3))
+    return uuid_of(digest, version=3)

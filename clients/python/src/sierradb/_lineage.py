@@ -3,10 +3,10 @@
 import re
 from codecs import BOM_UTF8
 from contextlib import AbstractContextManager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Any, NamedTuple, Protocol, runtime_checkable
 
-from ._events import New, compact, cut, metadata_of, quoted, texts, value_of
+from ._events import New, changed, compact, cut, metadata_of, quoted, texts, value_of
 from ._groups import Job
 from ._strict import check_flag
 
@@ -73,11 +73,12 @@ def with_lineage(e: New, lineage: Lineage, tagged: bool) -> New:
     metadata = _metadata(e)
     own = _parsed(metadata)
     tags = texts("tags", e.tags)
-    tag = cut("$correlation:" + (_text(own, "$correlationId") or lineage.correlation), TAG_MAX)
-    if tagged and tag not in tags and "\0" not in tag:  # the server would refuse every try
-        tags += (tag,)
+    if tagged:
+        tag = cut("$correlation:" + (_text(own, "$correlationId") or lineage.correlation), TAG_MAX)
+        if tag not in tags and "\0" not in tag:  # the server would refuse every try
+            tags += (tag,)
     metadata = _spliced(metadata, own, lineage) if isinstance(own, dict) else metadata
-    return replace(e, metadata=metadata, tags=tags, schema=None)
+    return changed(e, metadata=metadata, tags=tags, schema=None)
 
 
 def _metadata(e: New) -> bytes:
@@ -86,6 +87,8 @@ def _metadata(e: New) -> bytes:
 
 def _parsed(metadata: bytes) -> Any:
     """The other clients take metadata with a byte order mark as no JSON."""
+    if metadata == b"{}":
+        return {}
     return None if metadata.startswith(BOM_UTF8) else value_of(metadata)
 
 
@@ -102,4 +105,6 @@ def _spliced(metadata: bytes, own: dict[str, Any], lineage: Lineage) -> bytes:
 def _text(metadata: Any, name: str) -> str:
     """A field that is a string. JSON can express half of a surrogate pair, which UTF-8 can't."""
     value = metadata.get(name) if isinstance(metadata, dict) else None
-    return re.sub("[\ud800-\udfff]", "\ufffd", value) if isinstance(value, str) else ""
+    if not isinstance(value, str):
+        return ""
+    return value if value.isascii() else re.sub("[\ud800-\udfff]", "\ufffd", value)

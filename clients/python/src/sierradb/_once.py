@@ -3,7 +3,7 @@
 import re
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import partial
 from typing import Any, Generic, Self, TypeVar, overload
 
@@ -21,6 +21,7 @@ from ._events import (
     SierraError,
     Unreadable,
     WrongVersion,
+    changed,
     compact,
     event,
     listed,
@@ -102,11 +103,12 @@ class View(Generic[Committed, Decided, Returned]):
         self._cause = cause
         self._step = step
         self._content = content
+        self._id = cause.id_of(step, 0)
 
     @property
     def id(self) -> str:
         """The id of the transaction's first event."""
-        return self._cause.id_of(self._step, 0)
+        return self._id
 
     def step(self, name: str) -> Self:
         """Another transaction of the same cause."""
@@ -268,7 +270,9 @@ class View(Generic[Committed, Decided, Returned]):
         return not (yield from _look_up(self._commands, self._cause.id_of(self._step, len(events)), key))
 
     def _effects(self, target: str, strict: bool | None, events: list[New]) -> list[New]:
-        lineage = self._cause.lineage._replace(request_hash=_reuse.hash_of(self.id, target, self._content))
+        lineage = self._cause.lineage
+        if self._content is not None:
+            lineage = lineage._replace(request_hash=_reuse.hash_of(self.id, target, self._content))
         if self._options.tracing is not None:
             lineage = lineage._replace(trace=self._options.tracing.current() or lineage.trace)
         effects = []
@@ -279,7 +283,7 @@ class View(Generic[Committed, Decided, Returned]):
                 remedy = "once sets $causationId itself, so copy only your own fields from the cause's metadata"
                 self._commands.strictness.suspect(f"the metadata of an event names another cause; {remedy}", strict)
             # A request may come again to a client in another language, whose JSON has no white space.
-            effect = replace(e, id=self._cause.id_of(self._step, n), data=compact(e.data))
+            effect = changed(e, id=self._cause.id_of(self._step, n) if n else self.id, data=compact(e.data))
             effects.append(with_lineage(effect, lineage, self._options.correlation_tag))
         if lineage.request_hash and request_hash_in(effects[0].metadata) != lineage.request_hash:
             raise SierraError(

@@ -1,15 +1,13 @@
 """The packed form of a transaction, which docs/reference/packed-pages.md defines."""
 
-import re
 import struct
 from collections.abc import Sequence
 from typing import Any
 
-from ._events import New, milliseconds
+from ._events import New, is_canonical, milliseconds
 
 EVENTS_MIN = 8  # fewer gain nothing beside their round trip
 QUESTION = ("COMMAND", "DOCS", "EMAPPEND", "ETAPPEND")
-_ID = re.compile(r"[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}")
 _SHORT = [bytes([number]) for number in range(128)]
 _WORDS = {None: b"\5empty", "empty": b"\5empty", "any": b"\3any", "exists": b"\6exists"}  # of an expected version
 
@@ -30,7 +28,7 @@ def packed(events: Sequence[New]) -> bytes | None:
     for e in events:
         id, expected = str(e.id), e.expected
         is_expectation = type(expected) is int or expected in (None, "empty", "any", "exists")
-        if e.due is not None or not (is_expectation and _ID.fullmatch(id)) or len(e.tags) >= len(_SHORT):
+        if e.due is not None or not (is_expectation and is_canonical(id)) or len(e.tags) >= len(_SHORT):
             return None
         if type(e.stream) is not str or type(e.name) is not str:
             return None

@@ -21,11 +21,15 @@ def maker_of(initial: State | type[State]) -> Callable[[], State]:
     """Returns a function that makes a new state without events: it calls a class, and copies any other value."""
     if isinstance(initial, type):
         return initial
+    if type(initial) in (int, float, str, bool, type(None)):
+        return lambda: initial
     return partial(copy.deepcopy, copy.deepcopy(initial))
 
 
 def watch(state: object, fault: str) -> Callable[[], None]:
     """Returns a function that raises a TypeError with the text `fault` if the state has changed since this call."""
+    if state is None:
+        return lambda: None
     before = content_of(state)
 
     def check() -> None:
