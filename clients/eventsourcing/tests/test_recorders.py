@@ -62,7 +62,9 @@ def test_deleted_events_are_left_out_if_that_is_allowed():
 def recorders(count):
     """Those of so many processes of one application."""
     application = str(uuid4())
-    datastores = (sierra.SierraDBDatastore(os.environ["SIERRADB_URL"], application, text_ids=True) for _ in range(count))
+    datastores = (
+        sierra.SierraDBDatastore(os.environ["SIERRADB_URL"], application, text_ids=True) for _ in range(count)
+    )
     return [sierra.SierraDBApplicationRecorder(datastore) for datastore in datastores]
 
 

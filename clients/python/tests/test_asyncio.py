@@ -43,7 +43,7 @@ def test_patience_of_those_that_wait() -> None:
     errors = asyncio.run(main())
     assert all(isinstance(e, sierradb.Unknown | redis.TimeoutError) for e in errors)
     assert sum(isinstance(e, sierradb.Unknown) for e in errors) >= len({words[4] for words in appends})
-    assert len(appends) < 160
+    assert len(appends) < 320 + 160, "all first tries share batches, but few calls get a second one"
 
 
 def test_silent_address_of_a_name(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -220,8 +220,8 @@ class SierraDBRecorder:
         """Is called before a record that leaves numbers out."""
 
     def _checked(self, records: Sequence[Record], again: bool) -> list[New]:
-        """The events for records, which expect their streams to stay as they are now. A first try guesses where a stream
-        ends, if it can, so that a save takes one round trip."""
+        """The events for records, which expect their streams to stay as they are now. A first try guesses where a
+        stream ends, if it can, so that a save takes one round trip."""
         events = []
         numbers: dict[str, int | None] = {}
         for stream, number, name, data in records:

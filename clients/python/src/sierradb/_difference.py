@@ -53,9 +53,9 @@ def is_identical(value: Any, copy: Any) -> bool:
 
 def _are_identical(values: Iterable[Any], copies: Iterable[Any], depth: int) -> bool:
     for value, copy in zip(values, copies, strict=True):
-        kind = type(value)
         if value is copy:
             continue
+        kind: type = type(value)
         if kind is not type(copy) or not depth:
             return False
         if kind in _SCALARS:

@@ -92,8 +92,9 @@ class Event:
 
 # Few readers look at the metadata, which `once` gives to each event. So a reply leaves that field to this property. In
 # the body of the class, it would become the default of the field.
-Event.metadata = _UnlockedProperty(lambda e: value_of(e.raw_metadata))
-Event.metadata.__set_name__(Event, "metadata")
+_metadata = _UnlockedProperty(lambda e: value_of(e.raw_metadata))
+_metadata.__set_name__(Event, "metadata")
+Event.metadata = _metadata
 
 
 @dataclass(frozen=True)

@@ -40,7 +40,7 @@ def packed(events: Sequence[New]) -> bytes | None:
             _number(len(data)), data, _number(len(metadata)), metadata, _SHORT[len(e.tags)],
         )  # fmt: skip
         for tag in e.tags:
-            parts.append(_string(tag.encode()))  # noqa: PERF401 - most events have none
+            parts.append(_string(tag.encode()))
     return b"".join(parts)
 
 
