@@ -15,11 +15,12 @@ import * as forget from './forget.js';
 import {
   consumersOf, create, groupsOf, parkedOf, pause, pendingOf, positionOf, stateOf, unpark, update,
 } from './groups.js';
-import { streamPage } from './history.js';
+import { streamPage, type Source } from './history.js';
 import { eraseStreams, forgetStreams, isForgotten, type ForgetOptions } from './forget-stream.js';
 import type {
   Dealt, Group, GroupChanges, GroupConsumer, GroupState, Job, Leased, ListedGroup, Parked, Pause, PendingEvent,
 } from './groups.js';
+import { isUuid } from './id-from.js';
 import type { Login, Word } from './link.js';
 import { isStrict, Mistakes, refuse, type Strictness } from './mistakes.js';
 import { ModelState, probeName } from './model-state.js';
@@ -35,7 +36,10 @@ import { Projector, type Projection } from './projection.js';
 import type { Query } from './query.js';
 import { ReadModel } from './read-model.js';
 import * as retention from './retention.js';
-import { checkFilter, checkHashTags, checkPrefix, checkSelection, checkStream, checkUndefined, narrowing, select, type Filter } from './selection.js';
+import {
+  checkFilter, checkHashTags, checkPrefix, checkSelection, checkStream, checkUndefined, isInBraces, narrowing, select,
+  type Filter,
+} from './selection.js';
 import { eraseSnapshots } from './snapshot.js';
 import { spansOf } from './spans.js';
 import { optionsIn } from './spread.js';
@@ -128,7 +132,8 @@ export class SierraDB<E extends Events = Events> {
     checkMissing(this.#mistakes, stream, options ?? {});
     const one = sent(prepare({ ...options, stream, name, data }, ''));
     const words = ['EAPPEND', ...one.words, ...keyed(options ?? {})];
-    const ask = () => this.#shared.ask<{ stream_version: number }>(words, [one]);
+    const target = { stream, partitionKey: options?.partitionKey };
+    const ask = () => this.#shared.write<{ stream_version: number }>({ words }, target, [one]);
     return (await this.#writer.inSpan('append', stream, ask)).stream_version;
   }
 
@@ -210,10 +215,12 @@ export class SierraDB<E extends Events = Events> {
     let left = Number(options.limit ?? Infinity);
     let at: Word = start ?? (backwards ? '+' : 0);
     let count = backwards ? 1 : page; // often only the last event is wanted
+    const source = { stream, partitionKey: options.partitionKey };
     const scan = async (from: Word, most: number) => {
       // EREAD gives other meanings to a start that is no version.
-      if (!backwards && /^\d+$/.test(String(from))) return streamPage(this.#shared, { stream, partitionKey: options.partitionKey }, from, most);
-      const reply = await this.#shared.ask<Scanned>(['ESCAN', stream, from, backwards ? '-' : '+', 'COUNT', most, ...keyed(options)]);
+      if (!backwards && /^\d+$/.test(String(from))) return streamPage(this.#shared, source, from, most);
+      const words = ['ESCAN', stream, from, backwards ? '-' : '+', 'COUNT', most, ...keyed(source)];
+      const reply = await this.#shared.read<Scanned>(words, source);
       return { ...reply, events: reply.events.map(undecoded) };
     };
     for (let more = true; more && left !== 0; count = Math.min(10 * count, page)) {
@@ -249,8 +256,9 @@ export class SierraDB<E extends Events = Events> {
   async load<State>(stream: string, aggregate: Aggregate<State, E>, options: Keyed & Strictness = {}): Promise<Loaded<State>> {
     checkOptions('load', options, ['partitionKey', 'strict']);
     checkStream(this.#mistakes, stream, options);
-    const source = { stream, partitionKey: options.partitionKey };
-    return this.#writer.inSpan('load', stream, () => load(this.#writer, source, aggregate, false, options));
+    const { partitionKey } = options;
+    return this.#writer.inSpan('load', stream, () => this.#shared.inOneTurn({ stream, partitionKey }, (turn) =>
+      load(this.#writer, { stream, partitionKey, turn }, aggregate, false, options)));
   }
 
   /** The events of a partition with sequences from `start` up to, but not including, `stop`. */
@@ -262,7 +270,7 @@ export class SierraDB<E extends Events = Events> {
     checkUndefined(filter);
     for (let more = true; more && start < stop; ) {
       const words = ['EPREAD', partition, 'FROM', start, 'COUNT', Math.min(page, stop - start), ...narrowing(filter), 'PACKED'];
-      const reply = await this.#shared.ask<Reply>(words);
+      const reply = await this.#askPartition<Reply>(partition, words);
       const events = eventsOf(reply, true);
       for (const e of events) if (e.sequence < stop) yield decoded(e);
       start = reply.next_sequence ?? (events.at(-1)?.sequence ?? start) + 1;
@@ -278,12 +286,13 @@ export class SierraDB<E extends Events = Events> {
 
   /** The version of the last event of a stream, undefined if it is empty. */
   async version(stream: string, options?: Keyed): Promise<number | undefined> {
-    return (await this.#shared.ask<number | null>(['ESVER', stream, ...this.#keyOf('version', options)])) ?? undefined;
+    const source = sourceOf('version', stream, options);
+    return (await this.#shared.read<number | null>(['ESVER', stream, ...keyed(source)], source)) ?? undefined;
   }
 
   /** The sequence of the last event of a partition, undefined if it is empty. */
   async sequence(partition: number | string): Promise<number | undefined> {
-    return (await this.#shared.ask<number | null>(['EPSEQ', partition])) ?? undefined;
+    return (await this.#askPartition<number | null>(partition, ['EPSEQ', partition])) ?? undefined;
   }
 
   /** The position behind all events that are there. `follow` gets from it what is appended from now on. */
@@ -393,8 +402,9 @@ export class SierraDB<E extends Events = Events> {
 
   /** The first version of a stream that was not trimmed: that of its next event if all were. */
   async firstVersion(stream: string, options?: Keyed): Promise<number> {
-    const key = this.#keyOf('firstVersion', options);
-    return (await this.#shared.ask<Scanned>(['ESCAN', stream, '-', '+', 'COUNT', 1, ...key])).first_version ?? 0;
+    const source = sourceOf('firstVersion', stream, options);
+    const words = ['ESCAN', stream, '-', '+', 'COUNT', 1, ...keyed(source)];
+    return (await this.#shared.read<Scanned>(words, source)).first_version ?? 0;
   }
 
   /** Deletes the events of a stream but for the last `keep`, or those `before` a version. Versions go on. */
@@ -698,14 +708,20 @@ export class SierraDB<E extends Events = Events> {
     }
   }
 
-  #keyOf(call: string, options: Keyed = {}): Word[] {
-    if (typeof options === 'number') return []; // the index that `map` passes
-    checkOptions(call, options, ['partitionKey']);
-    return keyed(options);
+  /** The number of a partition names no key, so such a read stays behind the appends on their link. */
+  #askPartition<Reply>(partition: number | string, words: Word[]): Promise<Reply> {
+    const isKey = typeof partition === 'string' && (isInBraces(partition) || isUuid(partition));
+    return isKey ? this.#shared.read(words, { partitionKey: partition }) : this.#shared.ask(words);
   }
 }
 
 brand({ SierraDB });
+
+function sourceOf(call: string, stream: string, options: Keyed = {}): Source {
+  if (typeof options === 'number') return { stream }; // the index that `map` passes
+  checkOptions(call, options, ['partitionKey']);
+  return { stream, partitionKey: options.partitionKey };
+}
 
 const closed = () => Object.assign(new Error('the client is closed'), { code: 'CLOSED' });
 

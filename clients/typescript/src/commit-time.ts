@@ -32,7 +32,7 @@ export async function versionAt(connection: Connection, source: Source, time: nu
  */
 async function search(connection: Connection, source: Source, time: number): Promise<number | undefined> {
   const scan = (from: Word, to: Word) =>
-    connection.ask<Reply>(['ESCAN', source.stream, from, to, 'COUNT', 1, ...keyed(source)]);
+    connection.read<Reply>(['ESCAN', source.stream, from, to, 'COUNT', 1, ...keyed(source)], source);
   const { events: [last], first_version: firstVersion = 0 } = await scan('+', '-');
   if (!last && firstVersion > 0) throw trimmed(source, firstVersion);
   if (!last) return -1;
@@ -49,7 +49,8 @@ async function search(connection: Connection, source: Source, time: number): Pro
 
 async function firstAfter(connection: Connection, source: Source, time: number): Promise<Stored | undefined> {
   for (let from: Word[] = ['TIME', time + 1]; ; ) {
-    const page: Reply = await connection.ask(['EREAD', source.stream, 'FROM', ...from, 'COUNT', 1, ...keyed(source)]);
+    const words = ['EREAD', source.stream, 'FROM', ...from, 'COUNT', 1, ...keyed(source)];
+    const page: Reply = await connection.read(words, source);
     if (page.events.length > 0 || !page.has_more) return page.events[0];
     from = [page.position];
   }

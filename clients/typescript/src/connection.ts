@@ -1,44 +1,57 @@
 import { setMaxListeners } from 'node:events';
 import { ErrorReply } from 'redis';
+import { CallOrder, type Kind, type Target, type Turn } from './call-order.js';
 import {
   CertificateRefused, Matched, SierraError, Unknown, WrongVersion, alsoUnknown, asOwn, isFull,
 } from './errors.js';
 import type { Sent } from './event.js';
+import { codeOf, Lane, needsUpgrade } from './lane.js';
+import { Lanes } from './lanes.js';
 import { Limit } from './limit.js';
-import { Lost, type Link, type Word } from './link.js';
+import { Lost, type Command, type Word } from './link.js';
 import type { Mistakes } from './mistakes.js';
 import { shortest, type Nodes } from './nodes.js';
 import { checkWords } from './options.js';
 import { RetryOrder, type Place } from './retry-order.js';
-import { keyOf as defaultKeyOf } from './selection.js';
 import { clearInterval, setInterval, sleep } from './timers.js';
 
 const passing = ['BUSY', 'UNAVAILABLE', 'LOADING', 'NOTLEADER', 'TIMEOUT', 'DBOPFAILED']; // worth another try
-const elsewhere = ['UNAVAILABLE', 'LOADING', 'TIMEOUT', 'DENIED']; // perhaps not at another node
 const refused = ['DENIED', 'CERTIFICATE']; // final once each node has had its turn
 const untrusted = /CERT|CRL|LEAF_SIGNATURE|INVALID_CA|INVALID_PURPOSE|PATH_LENGTH/; // codes of Node.js, which has no type for them
 const unsure = ['TIMEOUT', 'DBOPFAILED']; // it may have been done, or may still be
 const sure = ['INVALIDARG', 'TOOLARGE', 'IDCONFLICT', 'MATCHED']; // true of the tries before, too
-// The command needs a store format or a release that some node lacks. No other node would serve it either.
-const needsUpgrade = /^UNAVAILABLE .*\bneeds? (format|version) \d/;
 const needsOperator = /^UNAVAILABLE .*\bneeds format \d+: send ECLUSTER UPGRADE/; // no retry can end it
 const errors: Record<string, typeof SierraError> = { WRONGVER: WrongVersion, MATCHED: Matched };
 const firstContact = 2000; // milliseconds after which a wrong address shows
 const stopSeconds = 5; // for which a worker that was told to stop waits for a reply
 
-type Request = {
-  words: Word[];
+const streamIdMax = 255; // bytes
+
+/** What a read concerns. `inOneTurn` adds the `turn` that several reads share. */
+export type ReadTarget = Target & { turn?: Turn | undefined };
+
+type Request = Command & {
   events: Sent[];
+  isRead?: boolean; // it may take another link than the changes
+  target?: ReadTarget | undefined; // the calls with one partition key keep their order
   once?: boolean; // a command that may have been carried out is not sent again
   isRaw?: boolean;
   spare?: Connection | undefined; // takes the command if the node has no room for a link of this connection
-  key?: string; // of a transaction
   awaitsNode?: boolean; // the patience applies even if no node has ever answered
   stop?: AbortSignal | undefined; // after it, a failed try is not repeated
   patience?: number | undefined; // replaces that of the connection
-  leasing?: { link?: Link }; // gets the link that has answered, which stays open until `#endLeases`
+  leasing?: { end?: () => void }; // the link that has answered stays open until `end` is called
   effect?: string | undefined; // what the error says if the command may have been carried out
-  awaitsUpgrade?: boolean; // a node has answered with `needsUpgrade`
+};
+
+/** A request that has not ended, and its places among the others. */
+type Call = {
+  readonly request: Request;
+  readonly kind: Kind;
+  readonly limit: Limit;
+  turn: Turn | undefined; // unless it is shared
+  place: Place | undefined;
+  hasLane: boolean;
 };
 
 /** Asks one node after the other, until there is an answer. */
@@ -47,15 +60,11 @@ export class Connection {
   readonly #patience: number;
   readonly #extra: number;
   readonly #end = new AbortController();
+  readonly #order = new CallOrder();
   readonly #retries = new RetryOrder();
-  readonly #appends = new Map<Promise<unknown>, Link>(); // tries that are under way
-  readonly #leasing = new Map<Link, number>(); // the reads of a worker whose leases would end with each link
+  readonly #lanes: Lanes;
   // Clients that fail together must not retry together. A factor for each call would change the order of the calls.
   readonly #jitter = (1 + Math.random()) / 2;
-  #link?: Link;
-  #turn = 0; // of the nodes, when the link was made
-  #failed?: Link; // the last one on which a try has made the client leave its node
-  #sending = 0; // tries that are under way
 
   /**
    * What can pass is tried again for `patience` milliseconds, or for `firstContact` if no node has ever
@@ -66,6 +75,7 @@ export class Connection {
     this.#extra = extra;
     this.#nodes = nodes;
     this.#patience = patience;
+    this.#lanes = new Lanes(() => new Lane(nodes, name));
     try {
       setMaxListeners(0, this.#end.signal); // any number of requests may wait
     } catch (cause) {
@@ -81,20 +91,38 @@ export class Connection {
   /** Ends all requests, with an error. */
   close(why: unknown): void {
     this.#end.abort(why);
-    this.#link?.close();
-    this.#leasing.forEach((_, link) => link.close());
-    this.#appends.forEach((link) => link.close());
+    this.#lanes.close();
   }
 
   /** Sends a command until it is answered. All commands here may be sent twice: reads change nothing, and events have ids. */
-  ask<Reply>(words: Word[], events: Sent[] = []): Promise<Reply> {
-    return this.#ask({ words, events });
+  ask<Reply>(words: Word[]): Promise<Reply> {
+    return this.#ask({ words, events: [] });
+  }
+
+  /** `ask` for a read that does not block. It waits for no change, except the earlier ones of its `target`. */
+  read<Reply>(words: Word[], target?: ReadTarget): Promise<Reply> {
+    return this.#ask({ words, events: [], isRead: true, target });
+  }
+
+  /** Runs several reads of a target, which no later change of it overtakes. */
+  async inOneTurn<Result>(target: Target, read: (turn: Turn) => Promise<Result>): Promise<Result> {
+    const turn = this.#order.enter(target, 'read');
+    try {
+      return await read(turn);
+    } finally {
+      this.#order.leave(turn);
+    }
+  }
+
+  /** `ask` for an append of some events, or a deletion. It waits for the earlier reads of its `target`. */
+  write<Reply>(command: Command, target: Target, events: Sent[] = []): Promise<Reply> {
+    return this.#ask({ ...command, events, target });
   }
 
   /** `ask` for a command of the program, which may be sent twice only if it is `repeatable`. */
   askRaw<Reply>(words: Word[], repeatable: boolean): Promise<Reply> {
     const copies = words.map((word) => (Buffer.isBuffer(word) ? Buffer.from(word) : word)); // the caller may reuse one
-    return this.#ask({ words: copies, events: [], once: !repeatable, isRaw: true });
+    return this.#ask({ words: copies, events: [], once: !repeatable, isRaw: true, target: targetIn(words) });
   }
 
   /** `ask` for a change. `effect` is added to the error if the command may have been carried out. */
@@ -117,9 +145,9 @@ export class Connection {
    * the returned function is called, even if later requests go to another node.
    */
   async lease<Reply>(words: Word[], stop: AbortSignal | undefined): Promise<[Reply, () => void]> {
-    const leasing: { link?: Link } = {};
+    const leasing: { end?: () => void } = {};
     const reply = await this.#askUntilStopped<Reply>({ words, events: [], stop, leasing }, stop);
-    return [reply, () => this.#endLeases(leasing.link!)];
+    return [reply, leasing.end!];
   }
 
   async #askUntilStopped<Reply>(request: Request, stop: AbortSignal | undefined): Promise<Reply> {
@@ -141,44 +169,82 @@ export class Connection {
     await this.#ask({ words: ['PING'], events: [], awaitsNode: true });
   }
 
-  /** `ask` for a transaction under a partition key. */
-  askUnder<Reply>(words: Word[], events: Sent[], key: string): Promise<Reply> {
-    return this.#ask<Reply>({ words, events, key });
-  }
-
   async #ask<Reply>(request: Request): Promise<Reply> {
-    checkWords(request.words);
+    const { words, target } = request;
+    checkWords(words);
     const patience = request.patience ?? this.#patience;
     const limit = new Limit(Math.max(patience, shortest * this.#nodes.count) + this.#extra);
-    const place = request.events.length > 0 ? this.#retries.enter(() => keyOf(request)) : undefined;
+    const kind = request.isRead ? 'read' : 'change';
+    const turn = target && !target.turn ? this.#order.enter(target, kind) : undefined;
+    const call: Call = { request, kind, limit, turn, place: undefined, hasLane: false };
     try {
-      return (await this.#insist(request, limit, place)) as Reply;
+      return (await this.#insist(call)) as Reply;
     } finally {
       limit.stop();
-      if (place) this.#retries.leave(place);
+      if (call.hasLane) this.#lanes.leave(kind);
+      this.#leaveOrder(call);
     }
   }
 
-  async #insist(request: Request, limit: Limit, place: Place | undefined): Promise<unknown> {
+  /** Lets the later calls with the same key go on. */
+  #leaveOrder(call: Call): void {
+    if (call.place) this.#retries.leave(call.place);
+    if (call.turn) this.#order.leave(call.turn);
+    call.turn = undefined;
+  }
+
+  /** Waits for earlier calls. Those may be slow, so the patience lasts for as long as bytes move. */
+  async #waitFor(earlier: Promise<void>, limit: Limit): Promise<void> {
+    limit.watch(this.#lanes);
+    try {
+      await new Promise((resolve, reject) => {
+        limit.onEnd((e) => reject(new Lost(false, e)));
+        void earlier.then(resolve);
+      });
+      limit.keepExtension();
+    } finally {
+      limit.watch(undefined);
+    }
+  }
+
+  /** Is called when the turn of a call has come. */
+  #begin(call: Call): void {
+    const { events, target } = call.request;
+    this.#lanes.enter(call.kind);
+    call.hasLane = true;
+    if (target && events.length > 0) call.place = this.#retries.enter(target);
+  }
+
+  async #insist(call: Call): Promise<unknown> {
+    const { request, limit } = call;
     const { words, events, once, awaitsNode, stop, effect } = request;
     const began = performance.now();
+    const earlier = (call.turn ?? request.target?.turn)?.earlier;
     let landed = false; // for all we know
+    let awaitsUpgrade = false;
     let error: unknown;
     let code = '';
-    const refusing = new Set<number>();
+    let refusing: Set<number> | undefined;
     for (let tries = 1, pause = 10; ; tries++, pause = Math.min(2 * pause, 1000)) {
       let turn = this.#nodes.turn;
       try {
-        if (place && this.#retries.isHeld(place)) await this.#retries.turn(place, limit.reached);
-        turn = this.#nodes.turn;
+        if (earlier && !call.hasLane) await this.#waitFor(earlier, limit);
         this.#end.signal.throwIfAborted();
-        return await this.#send(request, limit);
+        if (!call.hasLane) this.#begin(call);
+        if (call.place && this.#retries.isHeld(call.place)) {
+          await this.#waitFor(this.#retries.turn(call.place), limit);
+          this.#end.signal.throwIfAborted();
+        }
+        turn = this.#nodes.turn;
+        return await this.#send(call);
       } catch (e) {
         // If the patience has cut a try short, the reply to the try before says more about the cause.
         if (!(e instanceof Lost && limit.over && code)) [error, code] = explained(e);
         landed ||= e instanceof Lost ? e.sent : unsure.includes(codeOf(e));
+        awaitsUpgrade ||= needsUpgrade(e);
       }
       if (request.spare && isFull(error)) return request.spare.#ask({ ...request, spare: undefined });
+      refusing ??= new Set();
       const node = turn % this.#nodes.count;
       if (refused.includes(code)) refusing.add(node);
       else refusing.delete(node);
@@ -190,7 +256,8 @@ export class Connection {
       const late = performance.now() - began > patience && tries > (this.#nodes.met ? 1 : this.#nodes.choices);
       if (!(this.closed || limit.over || (once && landed) || late || final)) {
         // An append that waits for an upgrade must not hold up those that need none.
-        if (place && request.awaitsUpgrade) this.#retries.leave(place);
+        const { place } = call;
+        if (awaitsUpgrade) this.#leaveOrder(call);
         else if (place) this.#retries.join(place);
         const isHeld = place !== undefined && this.#retries.isHeld(place);
         if (!stop?.aborted && !isHeld) await this.pause(Math.ceil(pause * this.#jitter));
@@ -216,81 +283,42 @@ export class Connection {
     await sleep(milliseconds, undefined, { signal: this.#end.signal }).catch(() => {});
   }
 
-  /** Whether the next try needs another link. Calls keep their order only on one link, so a busy one stays if it may. */
-  #isSpent(link: Link, silence: number): boolean {
-    const isLeft = this.#turn !== this.#nodes.turn;
-    if (link.dead || link === this.#failed || (isLeft && this.#nodes.count > 1)) return true;
-    // A link that was made during an outage waits longer, and would notice the next outage too late.
-    return this.#sending === 0 && (isLeft || link.silence > silence);
-  }
-
-  #replaceLink(silence: number): Link {
-    const old = this.#link;
-    // A single address may lead to the same node again, where a call could overtake the appends on the old link.
-    const appends: Promise<unknown>[] = this.#nodes.count === 1 ? [...this.#appends.keys()] : [];
-    const earlier = Promise.allSettled(appends);
-    if (old && !this.#leasing.has(old)) void earlier.then(() => old.retire());
-    this.#turn = this.#nodes.turn;
-    this.#link = this.#nodes.connect(silence, this.name);
-    this.#link.sendAfter(earlier);
-    return this.#link;
-  }
-
-  #endLeases(link: Link): void {
-    const reads = this.#leasing.get(link)! - 1;
-    if (reads > 0) this.#leasing.set(link, reads);
-    else this.#leasing.delete(link);
-    if (reads === 0 && link !== this.#link) link.retire();
-  }
-
-  async #send(request: Request, limit: Limit): Promise<unknown> {
-    const { words } = request;
-    const overdue = limit.reached;
-    const silence = this.#nodes.silence(this.#patience, this.#extra);
-    const link = !this.#link || this.#isSpent(this.#link, silence) ? this.#replaceLink(silence) : this.#link;
-    const turn = this.#turn;
-    if (request.leasing) this.#leasing.set(link, (this.#leasing.get(link) ?? 0) + 1);
-    let sent: Promise<unknown> | undefined;
-    this.#sending++;
+  async #send(call: Call): Promise<unknown> {
+    const { request, kind, limit } = call;
+    const lane = this.#lanes.of(kind);
+    const link = lane.link(this.#nodes.silence(this.#patience, this.#extra));
+    const { turn } = lane;
+    if (request.leasing) lane.beginLeases(link);
     limit.watch(link.traffic);
+    const sent = lane.send(link, request, limit, request.events.length > 0);
     try {
-      sent = link.send(words, overdue);
-      if (request.events.length > 0) this.#appends.set(sent, link);
       const reply = await sent;
       this.#nodes.answered();
-      if (request.leasing) request.leasing.link = link;
+      if (request.leasing) request.leasing.end = () => lane.endLeases(link);
       return reply;
     } catch (e) {
-      if (request.leasing) this.#endLeases(link);
+      if (request.leasing) lane.endLeases(link);
       if (this.closed) throw e; // the program has ended the request, which says nothing about the node
       if (e instanceof ErrorReply) this.#nodes.answered();
-      if (isFull(e)) {
-        link.close();
-        if (!request.spare) link.noteFailure();
-        if (!request.spare && this.#nodes.choices > 1) this.#nodes.leave(turn, false);
+      if (isFull(e)) link.close();
+      if (link.wasOpened || limit.over || !this.#lanes.giveUp(kind, lane)) {
+        if (!(request.spare && isFull(e))) lane.noteError(e, link, turn);
         throw e;
       }
-      if (e instanceof ErrorReply && needsUpgrade.test(e.message)) {
-        request.awaitsUpgrade = true;
-        throw e;
-      }
-      // If the only address takes no new connection, the present ones are the best there are.
-      const leaves = e instanceof Lost ? e.sent || this.#nodes.count > 1 : elsewhere.includes(codeOf(e));
-      if (link.dead || leaves) link.noteFailure();
-      if (leaves) this.#nodes.leave(turn, e instanceof Lost && e.sent);
-      if (leaves && link === this.#link) this.#failed = link;
-      throw e;
     } finally {
-      this.#sending--;
+      lane.ended(sent);
       limit.watch(undefined);
-      if (sent) this.#appends.delete(sent);
     }
+    return this.#send(call); // the node has got nothing, so this is still the same try
   }
 }
 
-/** The partition key of a transaction, or of an EAPPEND. */
-function keyOf({ key, words }: Request): string {
-  return key ?? (words.at(-2) === 'PARTITION_KEY' ? String(words.at(-1)) : defaultKeyOf(String(words[1])));
+/** The stream that a raw command names first, as those of SierraDB do. A wrong guess can only make a call wait. */
+function targetIn(words: Word[]): Target | undefined {
+  const [, first] = words;
+  if (!(typeof first === 'string' || Buffer.isBuffer(first)) || first.length > streamIdMax) return undefined;
+  const key = words.indexOf('PARTITION_KEY', 2);
+  return { stream: String(first), partitionKey: key < 0 ? undefined : String(words[key + 1]) };
 }
 
 /** Adds a remedy to an error, which keeps its type and its code. Requests that have shared a link also share its error. */
@@ -316,8 +344,6 @@ function unknownOutcome(error: unknown, keepsClass: boolean): Error {
 
 const isTransient = (error: unknown, code: string): boolean =>
   isFull(error) || (passing.includes(code) && !needsOperator.test((error as Error).message));
-
-const codeOf = (e: unknown): string => (e instanceof ErrorReply ? e.message.split(' ', 1)[0]! : '');
 
 /** An error as the caller gets it, and its code, unless the node was only out of reach. */
 function explained(e: unknown): [error: unknown, code: string] {

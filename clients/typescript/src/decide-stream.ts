@@ -36,7 +36,7 @@ export async function decideStream<E extends Events, Input>(
       return await transaction(writer, events, ['WITHPOSITION']);
     } catch (e) {
       if (!(e instanceof WrongVersion) || performance.now() > deadline) throw e;
-      const current = await connection.ask<number | null>(['ESVER', stream, ...keyed(source)]);
+      const current = await connection.read<number | null>(['ESVER', stream, ...keyed(source)], source);
       if ((current ?? undefined) === version) throw e; // it is about another stream of the decision
     }
     deadline = Math.min(deadline, performance.now() + patience);

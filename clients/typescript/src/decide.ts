@@ -74,7 +74,7 @@ async function readPage<E extends Events>(
   connection: Connection, key: string, only: Word[], start: number, allowDeleted: boolean, reportsTrims = !allowDeleted,
 ): Promise<MatchingPage<E>> {
   const words = ['EPREAD', key, 'FROM', start, ...only, 'COUNT', page, 'PACKED'];
-  const reply = await connection.ask<Reply>(reportsTrims ? [...words, 'WITHTRIMMED'] : words);
+  const reply = await connection.read<Reply>(reportsTrims ? [...words, 'WITHTRIMMED'] : words, { partitionKey: key });
   if (reply.trimmed && !allowDeleted) {
     const what = `events of the stream "${reply.trimmed.toString()}" are trimmed`;
     throw new IncompleteHistory(what, 'pass { allowDeleted: true }, or leave that stream out of the prefixes');
@@ -87,11 +87,13 @@ async function readPage<E extends Events>(
 async function findBackward<E extends Events>(
   connection: Connection, key: string, only: Word[], start: number, last: number,
 ): Promise<Found<E>> {
-  let reply: BackwardPage = await connection.ask(['EPSCAN', key, '+', start, ...only, 'COUNT', Math.min(last, page)]);
+  const scan = (from: Word, to: Word, count: number): Promise<BackwardPage> =>
+    connection.read(['EPSCAN', key, from, to, ...only, 'COUNT', Math.min(count, page)], { partitionKey: key });
+  let reply = await scan('+', start, last);
   const nextSequence = Math.max(reply.next_sequence, start); // later pages end earlier
   const stored = reply.events;
   while (reply.has_more && stored.length < last && reply.next_start >= start) {
-    reply = await connection.ask(['EPSCAN', key, reply.next_start, '-', ...only, 'COUNT', Math.min(last - stored.length, page)]);
+    reply = await scan(reply.next_start, '-', last - stored.length);
     stored.push(...reply.events);
   }
   return { events: stored.filter((e) => e.partition_sequence >= start).reverse().map((e) => event<E>(e)), nextSequence };

@@ -36,11 +36,12 @@ export async function eraseStreams(node: Connection, named: Source[]): Promise<s
   // This deletes no event, but fails for a wrong stream or key, or a missing right, before read models are told.
   for (const { stream, partitionKey } of named) await trim(node, stream, { before: 0, partitionKey, erase: true });
   let position = '';
-  for (const { stream, partitionKey } of named) {
-    const version = await appendNotice(node, stream, FORGOTTEN, keyed({ partitionKey }));
-    const reply = await node.ask<{ position: Buffer; snapshots?: number }>(['ETRIM', stream, 'MINVERSION', version, ...keyed({ partitionKey }), 'ERASE']);
+  for (const source of named) {
+    const version = await appendNotice(node, source, FORGOTTEN);
+    const words = ['ETRIM', source.stream, 'MINVERSION', version, ...keyed(source), 'ERASE'];
+    const reply = await node.write<{ position: Buffer; snapshots?: number }>({ words }, source);
     // A server of 0.11.0 leaves the snapshots. They are in the bucket of their stream, so their position covers both erasures.
-    position = reply.snapshots === undefined ? (await eraseSnapshots(node, { stream, partitionKey })).position : reply.position.toString();
+    position = (reply.snapshots === undefined ? await eraseSnapshots(node, source) : reply).position.toString();
   }
   // The position of an erasure covers only its bucket.
   if (named.length > 1) position = (await node.ask<{ position: Buffer }>(['EPREAD', '*', 'FROM', LATEST, 'COUNT', 0])).position.toString();

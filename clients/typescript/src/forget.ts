@@ -61,7 +61,9 @@ export async function trim(node: Connection, stream: string, what: Partial<Trim>
   checkOptions('trim', what, ['keep', 'before', 'partitionKey', 'erase']);
   const limit = keep === undefined ? ['MINVERSION', before!] : ['MAXLEN', keep];
   const erasing = what.erase ? ['ERASE'] : [];
-  const reply = await node.ask<{ first_version: number; trimmed: number; position: Buffer }>(['ETRIM', stream, ...limit, ...keyed(what), ...erasing]);
+  const words = ['ETRIM', stream, ...limit, ...keyed(what), ...erasing];
+  const target = { stream, partitionKey: what.partitionKey };
+  const reply = await node.write<{ first_version: number; trimmed: number; position: Buffer }>({ words }, target);
   return { firstVersion: reply.first_version, count: reply.trimmed, position: reply.position.toString() };
 }
 

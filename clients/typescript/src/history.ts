@@ -1,12 +1,12 @@
 /** Reads the events of a stream for a decision, and notices those that are deleted. */
-import type { Connection } from './connection.js';
-import { decoded, keyed, type Event, type Events, type Keyed, type Undecoded } from './event.js';
+import type { Connection, ReadTarget } from './connection.js';
+import { decoded, keyed, type Event, type Events, type Undecoded } from './event.js';
 import { ERASED } from './forget.js';
 import type { Word } from './link.js';
 import { eventsOf, type Reply } from './page.js';
 
 /** A stream, with its partition key if it has an explicit one. */
-export type Source = { stream: string } & Keyed;
+export type Source = { stream: string } & ReadTarget;
 
 /** The event after which a read begins. */
 export type Anchor = { version: number; id: string };
@@ -20,7 +20,8 @@ const page = 1000; // events that are asked for at once
 export async function streamPage(
   connection: Connection, source: Source, start: Word, count: number,
 ): Promise<{ events: Undecoded[]; has_more: boolean; first_version?: number }> {
-  const reply = await connection.ask<Reply>(['EREAD', source.stream, 'FROM', start, 'COUNT', count, 'PACKED', ...keyed(source)]);
+  const words = ['EREAD', source.stream, 'FROM', start, 'COUNT', count, 'PACKED', ...keyed(source)];
+  const reply = await connection.read<Reply>(words, source);
   return { ...reply, events: eventsOf(reply, true) };
 }
 

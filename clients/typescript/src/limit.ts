@@ -1,5 +1,7 @@
 import { clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } from './timers.js';
-import type { Traffic } from './traffic.js';
+
+/** Its number grows for as long as bytes move. */
+type Moving = { readonly progress: number };
 
 const partsMax = 10;
 const fakedMax = 2000; // milliseconds in which a test has to advance its fake timers
@@ -11,34 +13,43 @@ const fakedText = 'no reply, because setImmediate is faked, and node-redis sends
  * time begins after a look at what has come. The end cuts no try short whose link has moved bytes within that time.
  */
 export class Limit {
-  /** Fails at the end. */
-  readonly reached: Promise<never>;
-  over = false;
-  #try: { traffic: Traffic; progress: number; partsLeft: number } | undefined;
-  #timer?: NodeJS.Timeout;
-  #probe?: NodeJS.Timeout;
+  #error: Error | undefined;
+  #onEnd: ((error: Error) => void) | undefined;
+  #partsLeft = partsMax;
+  #watched: Moving | undefined;
+  #progress = 0; // of what is watched, at the last look
+  #movingParts = 0; // for which its last progress still counts
+  #timer: NodeJS.Timeout | undefined;
+  #probe: NodeJS.Timeout | undefined;
 
   constructor(milliseconds: number) {
-    this.reached = new Promise((_, reject) => {
-      const end = (text: string) => {
-        this.stop();
-        this.over = true;
-        reject(Object.assign(new Error(text), { code: 'ETIMEDOUT' }));
-      };
-      let partsLeft = partsMax;
-      const part = () => {
-        partsLeft--;
-        if (!this.#hasMovedLately() && partsLeft <= 0) end(`no reply for ${milliseconds / 1000} s`);
-      };
-      if (milliseconds / partsMax < 2 ** 31) this.#timer = setInterval(part, milliseconds / partsMax); // longer ones would end at once
-      if (globalThis.setImmediate !== setImmediate) this.#probeImmediate(() => end(fakedText));
-    });
-    this.reached.catch(() => {}); // whoever waits hears of it
+    const part = milliseconds / partsMax;
+    // A longer interval would end at once.
+    if (part < 2 ** 31) this.#timer = setInterval(() => this.#endPart(milliseconds), part);
+    if (globalThis.setImmediate !== setImmediate) this.#probeImmediate(() => this.#end(fakedText));
   }
 
-  /** Takes the traffic of the link on which a try begins, and undefined when the try has ended. */
-  watch(traffic: Traffic | undefined): void {
-    this.#try = traffic && { traffic, progress: traffic.progress, partsLeft: 0 };
+  get over(): boolean {
+    return this.#error !== undefined;
+  }
+
+  /** Calls `fail` at the end, or at once if that has come. It replaces an earlier callback. */
+  onEnd(fail: (error: Error) => void): void {
+    this.#onEnd = fail;
+    if (this.#error) fail(this.#error);
+  }
+
+  /** Takes what a call begins to wait for, such as the traffic of a link, and undefined when that wait has ended. */
+  watch(watched: Moving | undefined): void {
+    this.#watched = watched;
+    this.#progress = watched?.progress ?? 0;
+    this.#movingParts = 0;
+  }
+
+  /** Keeps the time that moving bytes have earned so far, whatever is watched next. */
+  keepExtension(): void {
+    this.#hasMovedLately();
+    this.#partsLeft = Math.max(this.#partsLeft, this.#movingParts);
   }
 
   stop(): void {
@@ -46,14 +57,24 @@ export class Limit {
     clearTimeout(this.#probe);
   }
 
+  #endPart(milliseconds: number): void {
+    this.#partsLeft--;
+    if (!this.#hasMovedLately() && this.#partsLeft <= 0) this.#end(`no reply for ${milliseconds / 1000} s`);
+  }
+
+  #end(text: string): void {
+    this.stop();
+    this.#error = Object.assign(new Error(text), { code: 'ETIMEDOUT' });
+    this.#onEnd?.(this.#error);
+  }
+
   /** Is called once for each part of the time. */
   #hasMovedLately(): boolean {
-    const watched = this.#try;
-    if (!watched) return false;
-    const { progress } = watched.traffic;
-    watched.partsLeft = progress > watched.progress ? partsMax : watched.partsLeft - 1;
-    watched.progress = progress;
-    return watched.partsLeft > 0;
+    if (!this.#watched) return false;
+    const { progress } = this.#watched;
+    this.#movingParts = progress > this.#progress ? partsMax : this.#movingParts - 1;
+    this.#progress = progress;
+    return this.#movingParts > 0;
   }
 
   /** Another setImmediate may be a wrapper, or a fake that the test advances. Only one that does not run stops the client. */

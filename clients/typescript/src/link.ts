@@ -2,9 +2,12 @@ import { isIP, type LookupFunction } from 'node:net';
 import type { ConnectionOptions } from 'node:tls';
 import { createClient, ErrorReply, RESP_TYPES } from 'redis';
 import type { Address } from './addresses.js';
+import type { Limit } from './limit.js';
 import { Traffic } from './traffic.js';
 
 export type Word = string | number | Buffer;
+
+export type Command = { words: Word[] };
 
 /** The option DUE of an append. It is an object, so that a link can tell it from data with the same text. */
 export const dueKeyword = Buffer.from('DUE');
@@ -29,6 +32,7 @@ export class Lost extends Error {
 const pingEvery = 3000; // milliseconds; less than the idle timeout of a load balancer
 const tooOld = /^0\.(\d|10)\./; // such a server lacks options and fields on which the client relies
 const settled = () => {};
+const argumentOf = (word: Word): string | Buffer => (typeof word === 'object' ? word : String(word));
 // These are given with each command, because some versions forget them otherwise. The time-out of node-redis 6 would end a command
 // that waits behind a slow write.
 const commandOptions = { typeMapping: { [RESP_TYPES.BLOB_STRING]: Buffer }, timeout: undefined };
@@ -48,6 +52,7 @@ export class Link {
   /** Makes the next link to the node begin with another IP address of its name. */
   readonly noteFailure: () => void;
   #version = ''; // of the server
+  #wasOpened = false;
   #owed = 0; // replies
   #heard = 0; // when the last one came, or the first of those that are owed was asked for
   #last: Promise<unknown> = Promise.resolve(); // settles when nothing is owed
@@ -76,34 +81,56 @@ export class Link {
     return !this.#client.isOpen;
   }
 
+  /** Whether the node has accepted the connection and its login. Until then, it has got no command. */
+  get wasOpened(): boolean {
+    return this.#wasOpened;
+  }
+
   /** Makes all commands wait for `earlier`, in the order of their calls. */
   sendAfter(earlier: Promise<unknown>): void {
     this.#opened = this.#opened.then(() => earlier);
     this.#opened.catch(settled);
   }
 
-  /** What has not been sent when `overdue` fails is never sent. */
-  async send(words: Word[], overdue: Promise<never>): Promise<unknown> {
-    let sent = false;
+  /** What has not been sent at the end of `limit` is never sent. */
+  send({ words }: Command, limit: Limit): Promise<unknown> {
     // Each request starts the time-out of node-redis anew. Replies come in order, so while one is overdue, others lose
     // nothing if they wait for it.
     if (this.#owed > 0 && performance.now() - this.#heard > this.silence / 3) this.sendAfter(this.#last);
-    try {
-      await Promise.race([this.#opened, overdue]);
-      sent = this.#client.isReady;
-      const reply = this.#client.sendCommand(this.#known(words).map((w) => (Buffer.isBuffer(w) ? w : `${w}`)), commandOptions);
-      this.traffic.noteRequest();
-      if (this.#owed++ === 0) this.#heard = performance.now();
-      this.#last = reply.then(settled, settled).then(() => {
-        this.#owed--;
-        this.traffic.noteReply();
-        this.#heard = performance.now();
-      });
-      return await Promise.race([reply, overdue]);
-    } catch (e) {
-      if (e instanceof ErrorReply) throw e;
-      throw new Lost(sent, e);
-    }
+    return new Promise((resolve, reject) => {
+      let sent = false;
+      const fail = (e: unknown) => reject(e instanceof ErrorReply ? e : new Lost(sent, e));
+      limit.onEnd(fail);
+      this.#opened.then(() => {
+        if (limit.over) return;
+        try {
+          sent = this.#client.isReady;
+          this.#write(this.#known(words), resolve, fail);
+        } catch (e) {
+          fail(e);
+        }
+      }, fail);
+    });
+  }
+
+  #write(words: Word[], onReply: (reply: unknown) => void, onError: (e: unknown) => void): void {
+    const reply = this.#client.sendCommand(words.map(argumentOf), commandOptions);
+    this.traffic.noteRequest();
+    if (this.#owed === 0) this.#heard = performance.now();
+    this.#owed++;
+    this.#last = reply.then((value) => {
+      this.#noteReply();
+      onReply(value);
+    }, (e: unknown) => {
+      this.#noteReply();
+      onError(e);
+    });
+  }
+
+  #noteReply(): void {
+    this.#owed--;
+    this.traffic.noteReply();
+    this.#heard = performance.now();
   }
 
   /** Leaves out the words that a server of 0.11 lacks. It checks only a condition with STRICT, and reports no trims. */
@@ -134,6 +161,7 @@ export class Link {
           'upgrade the servers first');
       }
       if (!version.startsWith('0.11.')) await commitTimes;
+      this.#wasOpened = true;
     } catch (e) {
       this.close();
       throw e;

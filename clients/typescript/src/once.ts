@@ -259,7 +259,7 @@ function differenceOf(e: unknown): string | undefined {
 /** The event with an id in the partition of a key. A user who may read only some streams gets NOPERM in place of null. */
 async function lookUp(connection: Connection, id: string, key: string): Promise<Stored | null> {
   try {
-    return await connection.ask<Stored | null>(['EGET', id, 'PARTITION_KEY', key]);
+    return await connection.read<Stored | null>(['EGET', id, 'PARTITION_KEY', key]);
   } catch (e) {
     if (e instanceof SierraError && e.code === 'NOPERM') return null;
     throw e;

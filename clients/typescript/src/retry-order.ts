@@ -1,9 +1,13 @@
 /** Keeps the appends of a partition key in the order of their calls while they are retried. */
-import { Lost } from './link.js';
-import { canonical } from './selection.js';
+import { uuidOf, type Target } from './call-order.js';
 
 /** An append that has not ended. It has `wake` while it waits for the one before it. */
-export type Place = { readonly call: number; readonly key: () => string; line?: string | undefined; wake?: (() => void) | undefined };
+export type Place = {
+  readonly call: number;
+  readonly target: Target;
+  line?: string | undefined;
+  wake?: (() => void) | undefined;
+};
 
 /**
  * An append whose try has failed joins the line of its key, as does each later one while that line exists. Only the first of a
@@ -13,16 +17,15 @@ export class RetryOrder {
   readonly #lines = new Map<string, Place[]>();
   #calls = 0;
 
-  /** `key` returns the partition key, and is called only in times of trouble. */
-  enter(key: () => string): Place {
-    const place = { call: this.#calls++, key };
-    if (this.#lines.size > 0 && this.#lines.has(normalized(key()))) this.join(place);
+  enter(target: Target): Place {
+    const place = { call: this.#calls++, target };
+    if (this.#lines.size > 0 && this.#lines.has(uuidOf(target))) this.join(place);
     return place;
   }
 
   join(place: Place): void {
     if (place.line !== undefined) return;
-    place.line = normalized(place.key());
+    place.line = uuidOf(place.target);
     const line = this.#lines.get(place.line) ?? [];
     this.#lines.set(place.line, line);
     let at = line.length;
@@ -35,11 +38,8 @@ export class RetryOrder {
   }
 
   /** Waits until the appends before a held one have ended, or are sent again. */
-  turn(place: Place, overdue: Promise<never>): Promise<void> {
-    return new Promise((resolve, reject) => {
-      place.wake = resolve;
-      overdue.catch((e: unknown) => reject(new Lost(false, e)));
-    });
+  turn(place: Place): Promise<void> {
+    return new Promise((resolve) => (place.wake = resolve));
   }
 
   leave(place: Place): void {
@@ -54,14 +54,5 @@ export class RetryOrder {
       gone.line = undefined;
     }
     if (line.length === 0) this.#lines.delete(key);
-  }
-}
-
-/** A key has several spellings. What is no key stays as it is, and the node judges it. */
-function normalized(key: string): string {
-  try {
-    return canonical(key);
-  } catch {
-    return key;
   }
 }

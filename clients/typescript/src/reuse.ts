@@ -17,7 +17,7 @@ export const hashOf = (id: string, target: string, content: Buffer | undefined):
 
 /** Returns the name of the first event if its stored hash proves that the request has come before. */
 export async function checkContent(connection: Connection, id: string, requestHash: string): Promise<string | undefined> {
-  const stored = await connection.ask<Stored | null>(['EGET', id]).catch((e: unknown) => {
+  const stored = await connection.read<Stored | null>(['EGET', id]).catch((e: unknown) => {
     if (e instanceof SierraError && e.code === 'NOPERM') return null; // a user who may read only some streams gets that in place of null
     throw e;
   });

@@ -141,9 +141,14 @@ function several(streams: NonNullable<Selected['streams']>, commonKey: string | 
 
 const namespace = Buffer.from('219bd637e27953e99e2beabe5d9120cc', 'hex');
 
-/** The partition key that a stream id gives: the version 5 UUID of its hash tag, or of the whole id. */
-export function keyOf(stream: string): string {
-  const b = createHash('sha1').update(namespace).update(hashTag.exec(stream)?.[1] || stream).digest();
+/** The name from which a stream id gets its partition key: its hash tag, or the whole id. */
+export const nameOfKey = (stream: string): string => hashTag.exec(stream)?.[1] || stream;
+
+/** The partition key that a stream id gives: the version 5 UUID of that name. */
+export const keyOf = (stream: string): string => keyOfName(nameOfKey(stream));
+
+export function keyOfName(name: string): string {
+  const b = createHash('sha1').update(namespace).update(name).digest();
   b[6] = (b[6]! & 0x0f) | 0x50;
   b[8] = (b[8]! & 0x3f) | 0x80;
   return canonical(b.toString('hex', 0, 16));

@@ -27,6 +27,8 @@ export type Snapshots = { snapshot?: Snapshot | undefined; expected: number | 'e
 /** What decides whether an aggregate can use a snapshot. `ignored` has the names that its evolver ignores. */
 type Form = { revision: string; codec: Codec<unknown> | undefined; ignored: string[]; isTrusted: boolean };
 
+type Scanned = { events: Stored[]; first_version?: number };
+
 const name = 'Snapshot';
 const recent = 4; // among so many snapshots a load looks for its revision, since two take turns during a deployment
 // The user lacks the right, the id of the stream is too long, or the snapshot is corrupt.
@@ -61,7 +63,7 @@ export async function readSnapshots(connection: Connection, source: Source, form
   try {
     for (let i = 0; i < recent; i++) {
       const words: Word[] = ['ESCAN', streamOf(source), start, '-', 'COUNT', 1, ...keyWords(source)]; // a snapshot may be large
-      const { events: [e], first_version: first } = await connection.ask<{ events: Stored[]; first_version?: number }>(words);
+      const { events: [e], first_version: first } = await connection.read<Scanned>(words, source);
       stored ??= { expected: e?.stream_version ?? (first ? first - 1 : 'empty') };
       if (e?.event_name.toString() !== name) break; // Reset and $erased hide older snapshots
       const found = fieldsOf(valueOf(e.metadata))?.revision;
@@ -136,7 +138,7 @@ export async function writeSnapshot(
     const more = (isExact ? '' : ',"inexact":"state"') + (ignored.length > 0 ? `,"ignored":[${ignored.map((one) => quoted(one)).join()}]` : '');
     const metadata = Buffer.from(`{"stream":${quoted(source.stream)},"revision":${quoted(revision)},"version":${last.version},"id":"${last.id}"${more}}`);
     const one = sent({ stream: streamOf(source), name, payload: payload.data, metadata, expected });
-    await connection.ask(['EAPPEND', ...one.words, ...keyWords(source)], [one]);
+    await connection.write({ words: ['EAPPEND', ...one.words, ...keyWords(source)] }, source, [one]);
     if (other) {
       connection.mistakes.warn('the last snapshots were of another revision; that is expected once for each stream after a new revision, ' +
         `and otherwise let retention keep ${recent} snapshots: "${streamOf(source)}" had "${other}", and now has "${revision}"`);
@@ -155,6 +157,6 @@ export async function eraseSnapshots(connection: Connection, source: Source): Pr
   const { position } = await trim(connection, source.stream, { before: 0, partitionKey: source.partitionKey });
   const stream = streamOf(source);
   if (Buffer.byteLength(stream) > streamIdMax) return { firstVersion: 0, count: 0, position }; // no snapshot can exist
-  await appendNotice(connection, stream, 'Reset', keyWords(source));
+  await appendNotice(connection, { stream, partitionKey: partitionKeyOf(source) }, 'Reset');
   return trim(connection, stream, { keep: 0, erase: true, partitionKey: partitionKeyOf(source) });
 }

@@ -50,7 +50,8 @@ export async function transaction(
   const apart = events.findIndex((e) => e.partitionKey && e.partitionKey.toLowerCase() !== common.toLowerCase());
   if (apart >= 0) throw new SierraError(`INVALIDARG event ${apart} has a partition key of its own`);
   const head = [takesTags ? 'ETAPPEND' : 'EMAPPEND', ...options, common];
-  const reply: Committed = await connection.askUnder([...head, ...all.flatMap((one) => one.words)], all, common);
+  const words = [...head, ...all.flatMap((one) => one.words)];
+  const reply: Committed = await connection.write({ words }, { partitionKey: common }, all);
   return {
     versions: reply.events.map((e) => e.stream_version),
     partition: reply.partition_id,

@@ -36,7 +36,7 @@ test('the search for a time trusts only commit times on both sides of it', async
   const page = (version: number, time?: number) =>
     ({ events: [{ stream_id: Buffer.from('s'), stream_version: version, commit_time: time }] });
   const search = (...replies: object[]) =>
-    versionAt({ ask: () => Promise.resolve(replies.shift()) } as unknown as Connection, { stream: 's' }, 50);
+    versionAt({ read: () => Promise.resolve(replies.shift()) } as unknown as Connection, { stream: 's' }, 50);
   const [last, later, before] = [page(9, 90), page(5, 51), page(4, 50)];
   const moved = [last, later, page(4, 51)];
   assert.equal(await search(last, { events: [], has_more: true }, later, before), 4);

@@ -6,7 +6,7 @@ import { test, type TestContext } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { SierraDB, START, type Group, type Job } from 'sierradb';
 import { Pace } from '../src/pace.js';
-import { list, Server, wire } from './server.js';
+import { list, randomOf, Server, wire } from './server.js';
 
 function open(t: TestContext, url: string): SierraDB {
   const db = new SierraDB(url);
@@ -22,15 +22,6 @@ async function fill(db: SierraDB, name: string, lengths: number[], settings: Gro
 }
 
 const singles = (length: number): number[] => Array.from({ length }, () => 1);
-
-/** Gives whole numbers below a limit. */
-function randomOf(seed: number): (limit: number) => number {
-  let state = seed * 7919;
-  return (limit) => {
-    state = (state * 48_271) % 2_147_483_647;
-    return state % limit;
-  };
-}
 
 /** Returns a function whose calls all wait until there are `count` of them. */
 function meeting(count: number): () => Promise<unknown> {

@@ -192,17 +192,17 @@ test('a new link to the only address waits for the appends on the old one', asyn
   let version = 0;
   const address = await fakeNode(t, (command, socket) => {
     old ??= socket;
-    if (command === 'ESVER') socket.write(socket === old ? '-UNAVAILABLE no leader is known\r\n' : `:${version}\r\n`);
+    if (command === 'EPSEQ') socket.write(socket === old ? '-UNAVAILABLE no leader is known\r\n' : `:${version}\r\n`);
     if (socket === old) return;
     if (command === 'EAPPEND') socket.write(appended.replace(':0', `:${version}`));
     news.emit(command);
   });
   const db = open(t, address);
-  const earlier = Promise.all([db.version('b'), db.append('a', 'First')]);
+  const earlier = Promise.all([db.sequence(0), db.append('a', 'First')]); // these two share a link
   await once(news, 'HELLO');
   const second = db.append('a', 'Second');
   const other = open(t, address);
-  for (let trip = 0; trip < 5; trip++) await other.version('b'); // time for the second append to overtake
+  for (let trip = 0; trip < 5; trip++) await other.sequence(0); // time for the second append to overtake
   version++;
   old?.write(appended);
   await earlier;

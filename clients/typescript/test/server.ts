@@ -150,6 +150,15 @@ export async function list<T>(items: AsyncIterable<T>): Promise<T[]> {
   return all;
 }
 
+/** Gives whole numbers below a limit. */
+export function randomOf(seed: number): (limit: number) => number {
+  let state = seed * 7919;
+  return (limit) => {
+    state = (state * 48_271) % 2_147_483_647;
+    return state % limit;
+  };
+}
+
 /** A database of SQLite in memory, with the table of checkpoints. */
 export function migrated(): Database {
   const file = new Database();

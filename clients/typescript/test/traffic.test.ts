@@ -4,18 +4,19 @@ import { lookup } from 'node:dns';
 import { EventEmitter, once } from 'node:events';
 import { Socket } from 'node:net';
 import { test, type TestContext } from 'node:test';
-import { Link } from '../src/link.js';
+import { Limit } from '../src/limit.js';
+import { Link, type Word } from '../src/link.js';
 import { Traffic } from '../src/traffic.js';
 import { Server } from './server.js';
 
-const never = new Promise<never>(() => {});
+const send = (link: Link, ...words: Word[]) => link.send({ words }, new Limit(Infinity));
 
 /** Whether a link still counts as moving a minute after writes of ten minutes, if the node has not answered the last request. */
 async function movesAfterWrites(t: TestContext, isFirstAnswered: boolean): Promise<boolean> {
   const server = await Server.start(t);
   const link = new Link({ host: '127.0.0.1', port: server.port, tls: false }, {}, 3_600_000, lookup, () => {});
   t.after(() => link.close());
-  await link.send(['PING'], never);
+  await send(link, 'PING');
 
   // The link's traffic watches a socket whose counters and clock belong to the test.
   const looks = new EventEmitter();
@@ -42,8 +43,8 @@ async function movesAfterWrites(t: TestContext, isFirstAnswered: boolean): Promi
 
   await look();
   now += 600_000;
-  const first = isFirstAnswered ? link.send(['PING'], never) : undefined;
-  link.send(['EPREAD', '*', 'FROM', 0, 'BLOCK', 600_000], never).catch(() => {}); // no event comes
+  const first = isFirstAnswered ? send(link, 'PING') : undefined;
+  send(link, 'EPREAD', '*', 'FROM', 0, 'BLOCK', 600_000).catch(() => {}); // no event comes
   await first;
   await look();
   handle.writeQueueSize = 0;
