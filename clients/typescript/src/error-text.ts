@@ -32,18 +32,29 @@ const ownFolder = locationOf(framesOf(new Error())[0] ?? '').replace(/[^/\\]*$/,
 
 const isOfLibrary = (location: string): boolean => /^node:|[/\\]node_modules[/\\]/.test(location);
 
-/**
- * `TYPE at FILE:LINE`, with the innermost frame of the program. A handler that returns a library's promise without
- * awaiting it has no frame, and `otherwise` then follows the type.
- */
-export function placeOf(error: unknown, otherwise = 'at unknown'): string {
+/** `at FILE:LINE`, with the innermost frame of the program. */
+function programFrameOf(error: unknown): string | undefined {
   const locations = framesOf(error).map(locationOf);
   const isOfProgram = (location: string) => !isOfLibrary(location) && !location.startsWith(ownFolder);
   // In a bundle, the program shares the client's folder.
   const location = locations.find(isOfProgram) ?? locations[0];
-  if (location === undefined || isOfLibrary(location)) return `${typeOf(error)} ${otherwise}`;
-  return `${typeOf(error)} at ${location.replace(/^.*[/\\]/, '').replace(/\s/g, '_')}`;
+  if (location === undefined || isOfLibrary(location)) return undefined;
+  return `at ${location.replace(/^.*[/\\]/, '').replace(/\s/g, '_')}`;
 }
+
+/** Notes where the program has called `callee`. The text is made only on demand, because that takes much longer. */
+export function callerOf(callee: (...args: never[]) => unknown): () => string | undefined {
+  const trace = {};
+  Error.captureStackTrace(trace, callee);
+  return () => programFrameOf(trace);
+}
+
+/**
+ * `TYPE at FILE:LINE`. A handler that returns a library's promise without awaiting it has no frame, and `otherwise`
+ * then follows the type.
+ */
+export const placeOf = (error: unknown, otherwise = 'at unknown'): string =>
+  `${typeOf(error)} ${programFrameOf(error) ?? otherwise}`;
 
 /** A handler has put the text of `Park` there on purpose. */
 const showsText = (error: unknown): boolean => isOwn(error) || error instanceof Park || error instanceof Later;
@@ -70,8 +81,8 @@ export function summaryOf(error: unknown, withTexts = false, withoutFrame?: stri
 }
 
 /** `summaryOf` and the frames of the stack, for a log. */
-export function reportOf(error: unknown, withTexts: boolean): string {
+export function reportOf(error: unknown, withTexts: boolean, withoutFrame?: string): string {
   const hidesText = !withTexts && !chainOf(error, true).every(showsText);
   const hint = hidesText ? "; the client's option logErrorTexts adds the texts of errors, which may quote data" : '';
-  return [summaryOf(error, withTexts) + hint, ...framesOf(error)].join('\n');
+  return [summaryOf(error, withTexts, withoutFrame) + hint, ...framesOf(error)].join('\n');
 }

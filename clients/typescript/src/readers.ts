@@ -1,6 +1,7 @@
 /** Turns cases, which say what a reader does with each event type, into the callbacks and filters that the client's calls take. */
 import { fingerprint, ignoredNames, sourceOf } from './aggregate.js';
 import { isThenable } from './database.js';
+import { callerOf } from './error-text.js';
 import { refusal, Unreadable } from './errors.js';
 import type { EventType, Typed } from './event-type.js';
 import type { Event } from './event.js';
@@ -14,6 +15,8 @@ export type Case<Context, Result> = {
   readonly ignoresOthers?: boolean;
   readonly types: readonly { readonly name: string; readonly read: (e: Event) => unknown }[];
   readonly handle?: (context: Context, e: Typed<never>) => Result;
+  /** Says where the program has called `on`. */
+  readonly place?: () => string | undefined;
 };
 
 /** The names of the types that have a handler, for the filter of a group. */
@@ -23,7 +26,7 @@ export type Named = { readonly names: string[] };
 export function on<T, Context, Result>(type: EventType<T>, handle: (context: Context, e: Typed<T>) => Result): Case<Context, Result> {
   checkType('on', type);
   checkCallback(`the handler of ${type.name}`, handle ?? false);
-  return { types: [type], handle };
+  return { types: [type], handle, place: callerOf(on) };
 }
 
 /** A case that skips the events of some types, without decoding them. */
@@ -66,8 +69,15 @@ export function evolver<State>(...cases: Case<State, State>[]): (state: State, e
 export function worker(...cases: Case<Leased, unknown>[]): ((job: Leased) => unknown) & Named {
   const table = new Table(cases);
   if (table.names.length === 0) throw new TypeError('a worker needs a case from on, because a group without names selects all events');
-  return Object.assign((job: Leased) => table.run(job, job, undefined), { names: table.names });
+  const handle = (job: Leased) => table.run(job, job, undefined);
+  return Object.assign(handle, { names: table.names, [placeOfCase]: (name: string) => table.placeOf(name) });
 }
+
+const placeOfCase = Symbol.for('sierradb.placeOfCase');
+
+/** Where the program has registered the case for an event's name, if the handler is a result of `worker`. */
+export const placeOfHandler = (handle: object, name: string): string | undefined =>
+  (handle as { [placeOfCase]?: (name: string) => string | undefined })[placeOfCase]?.(name);
 
 /**
  * A projection for `readModel`, of the streams with some prefixes. It needs a case for `Forgotten`. It
@@ -132,14 +142,14 @@ class Table<Context, Result> {
   readonly names: string[];
   readonly ignored: string[];
   readonly ignoresOthers: boolean;
-  readonly #cases = new Map<string, { read: (e: Event) => unknown; handle: Case<Context, Result>['handle'] }>();
+  readonly #cases = new Map<string, Case<Context, Result> & { read: (e: Event) => unknown }>();
 
   constructor(cases: Case<Context, Result>[], isProjection = false) {
     for (const one of cases) {
       if (!one?.types) throw new TypeError(`a case must be a result of on or ignore, got ${kindOf(one)}`);
       for (const { name, read } of one.types) {
         if (this.has(name)) throw new TypeError(`${name} has two cases`);
-        this.#cases.set(name, { read, handle: one.handle });
+        this.#cases.set(name, { ...one, read });
       }
     }
     this.ignoresOthers = cases.some((one) => one.ignoresOthers);
@@ -152,6 +162,10 @@ class Table<Context, Result> {
 
   has(name: string): boolean {
     return this.#cases.has(name);
+  }
+
+  placeOf(name: string): string | undefined {
+    return this.#cases.get(name)?.place?.();
   }
 
   /** Returns the result of the event's handler, or `skipped`. Only an event without content may lack a case. */

@@ -3,14 +3,14 @@ import { hostname } from 'node:os';
 import { asCause } from './cause.js';
 import { Dispatcher, type Outcome, type Requests } from './dispatcher.js';
 import type { Duration } from './duration.js';
-import { placeOf, reportOf } from './error-text.js';
+import { callerOf, placeOf, reportOf } from './error-text.js';
 import { described, type Events } from './event.js';
 import { delayOf, groupsOf, leasedOf, leaseOf, type Dealt, type Job, type Leased } from './groups.js';
 import type { Tracing } from './lineage.js';
 import type { Strictness } from './mistakes.js';
 import { kindOf } from './options.js';
 import { checkResult, Later, Park, WrongResult } from './outcome.js';
-import type { Named } from './readers.js';
+import { placeOfHandler, type Named } from './readers.js';
 import { cut } from './values.js';
 
 /**
@@ -64,9 +64,11 @@ export async function work<E extends Events>(client: Client, group: string, hand
   const delay = how.delay === undefined ? undefined : delayOf(client.mistakes, how.delay, how);
   const maxLease = leaseOf('maxLease', how.maxLease ?? 600_000, how);
   if (typeof idsOf !== 'string' || idsOf === '') throw new TypeError('idsOf must be the name of a group');
+  const caller = callerOf(work);
+  const registration = (job: Job<E>) => placeOfHandler(handle, job.name) ?? caller();
   const onError = how.onError ?? ((error, job) => {
-    const report = reportOf(error, client.mistakes.logErrorTexts);
-    const reason = reasonOf(error);
+    const report = reportOf(error, client.mistakes.logErrorTexts, registration(job));
+    const reason = reasonOf(error, registration(job));
     const text = report.startsWith(reason) ? report : `${reason}: ${report}`;
     console.error(`${described(job)} of the group ${group} has failed in try ${job.tries}: ${text}`);
   });
@@ -80,7 +82,7 @@ export async function work<E extends Events>(client: Client, group: string, hand
       if (error instanceof Later) return error;
       onError(error, job);
       const then = error instanceof Park ? ['PARK'] : ['DELAY', pauseAfter(job.tries, delay)];
-      return [...then, 'REASON', reasonOf(error)];
+      return [...then, 'REASON', reasonOf(error, registration(job))];
     }
   };
   await checkCases(client, group, (handle as Partial<Named>).names);
@@ -137,5 +139,5 @@ function pauseAfter(tries: number, delay: number | undefined): number {
 }
 
 /** A stored reason outlasts `forget`, so it has no text that may quote data, unless the handler gives one to `Park`. */
-const reasonOf = (error: unknown): string =>
-  cut(error instanceof Park || error instanceof WrongResult ? String(error) : placeOf(error), reasonMax);
+const reasonOf = (error: unknown, registration: string | undefined): string =>
+  cut(error instanceof Park || error instanceof WrongResult ? String(error) : placeOf(error, registration), reasonMax);

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { test, type TestContext } from 'node:test';
-import { Aggregate, eventType, Later, reached, SierraDB, Unknown, START, type Job } from 'sierradb';
+import { Aggregate, eventType, json, Later, on, reached, SierraDB, Unknown, START, worker, type Job } from 'sierradb';
 import { stateOf, type Ask } from '../src/groups.js';
 import { list, Server, warningsOf, wire } from './server.js';
 
@@ -232,4 +232,23 @@ test('another request is no repeat, although its data compares equal', async (t)
   const request = randomUUID();
   await db.once(request).commit([Paid.new('s', new Price(1))]);
   await assert.rejects(db.once(request).commit([Paid.new('s', new Price(900))]), { code: 'IDCONFLICT' });
+});
+
+test('an error with only frames of libraries gets the place where its handler was registered', async (t) => {
+  const db = new SierraDB((await Server.start(t)).url);
+  t.after(() => db.close());
+  const logged = t.mock.method(console, 'error', () => {});
+  await db.append('a', 'Sold', {});
+  class DatabaseError extends Error {}
+  const stack = 'Error\n    at Parser.parse (/app/node_modules/pg-protocol/dist/parser.js:285:98)';
+  const fail = () => Promise.reject(Object.assign(new DatabaseError(), { stack }));
+  const here = () => /handlers\.test\.js:\d+/.exec(new Error().stack!.split('\n')[2]!)![0];
+  const [cases, ofCase] = [worker(on(eventType('Sold', json<object>()), fail)), here()];
+  for (const group of ['cases', 'plain']) await db.createGroup(group, { from: START, tries: 1 });
+  await db.work('cases', cases, { untilEnd: true });
+  const [, ofWork] = [await db.work('plain', fail, { untilEnd: true }), here()];
+  const expected = [ofCase, ofWork].map((place) => `DatabaseError at ${place}`);
+  const parked = [...await list(db.parked('cases')), ...await list(db.parked('plain'))];
+  assert.deepEqual(parked.map((job) => job.reason), expected);
+  assert.doesNotMatch(logged.mock.calls.map((call) => String(call.arguments[0])).join(), /at unknown/);
 });
