@@ -7,7 +7,8 @@ import { clusterOf, type Cluster } from './cluster.js';
 import { Connection } from './connection.js';
 import type { Database } from './database.js';
 import { appendUnless, decide, find, type Decider, type Deciding, type Finding, type Found } from './decide.js';
-import { checkData, checkEvent, checkMissing, decoded, event, keyed, sent, undecoded, type Event, type Events, type Keyed, type New, type Options, type Stored } from './event.js';
+import { checkData, checkEvent, checkMissing, decoded, event, keyed, undecoded } from './event.js';
+import type { Event, Events, Keyed, New, Options, Stored } from './event.js';
 import { decideStream } from './decide-stream.js';
 import { millisecondsOf, type Duration } from './duration.js';
 import { behind, LATEST, type Batch, type Following, type Form, type Paging } from './follow.js';
@@ -44,7 +45,7 @@ import { eraseSnapshots } from './snapshot.js';
 import { spansOf } from './spans.js';
 import { optionsIn } from './spread.js';
 import { watchesStates } from './state.js';
-import { transaction, type Appended, type Writer } from './transaction.js';
+import { appendOne, transaction, type Appended, type Writer } from './transaction.js';
 import { work, type Client, type Working } from './worker.js';
 
 /** A stream, and the version of its last event. `key` is its partition key. */
@@ -130,11 +131,8 @@ export class SierraDB<E extends Events = Events> {
     if (options === undefined) checkData(data);
     checkEvent(this.#mistakes, 'append', options ?? {}, []);
     checkMissing(this.#mistakes, stream, options ?? {});
-    const one = sent(prepare({ ...options, stream, name, data }, ''));
-    const words = ['EAPPEND', ...one.words, ...keyed(options ?? {})];
-    const target = { stream, partitionKey: options?.partitionKey };
-    const ask = () => this.#shared.write<{ stream_version: number }>({ words }, target, [one]);
-    return (await this.#writer.inSpan('append', stream, ask)).stream_version;
+    const one = prepare({ ...options, stream, name, data }, '');
+    return this.#writer.inSpan('append', stream, () => appendOne(this.#shared, one, one));
   }
 
   /**

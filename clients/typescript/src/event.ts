@@ -74,7 +74,11 @@ export type New<E extends Events = Events> = {
 }[keyof E & string];
 
 /** An event that can be sent again. */
-export type Sent = { id: string; expected: number | string; words: Word[]; tagged: boolean };
+export type Sent = Omit<Encoded, 'id' | 'expected' | 'tags'> & {
+  id: string;
+  expected: number | string;
+  tags: string[];
+};
 
 /** A new event with the bytes that it stores. */
 export type Encoded = {
@@ -91,16 +95,20 @@ export type Encoded = {
 
 /** An `expected` that is there but undefined is a stream without events: that is what `version` returns for one. */
 export function sent(e: Encoded): Sent {
-  const { id: given, tags = [] } = e;
-  const id = given ?? randomUUID();
+  const { stream, name, time, due, payload, metadata, tags = [] } = e;
   const expected = 'expected' in e ? (e.expected ?? 'empty') : 'any';
-  const words: Word[] = [e.stream, e.name, 'EVENT_ID', id, 'EXPECTED_VERSION', expected];
+  return { stream, name, id: e.id ?? randomUUID(), expected, time, due, payload, metadata, tags };
+}
+
+/** Adds the arguments for an event to a command. */
+export function addEvent(words: Word[], e: Sent): Word[] {
+  words.push(e.stream, e.name, 'EVENT_ID', e.id, 'EXPECTED_VERSION', e.expected);
   if (e.time !== undefined) words.push('TIMESTAMP', e.time);
   if (e.due !== undefined) words.push(dueKeyword, e.due);
   if (e.payload !== undefined) words.push('PAYLOAD', e.payload);
   if (e.metadata !== undefined) words.push('METADATA', e.metadata);
-  words.push(...tags.flatMap((tag) => ['TAG', tag]));
-  return { id, expected, words, tagged: tags.length > 0 };
+  for (const tag of e.tags) words.push('TAG', tag);
+  return words;
 }
 
 const eventOptions = ['expected', 'metadata', 'id', 'time', 'due', 'tags', 'partitionKey', 'strict'];

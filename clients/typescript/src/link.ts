@@ -7,7 +7,8 @@ import { Traffic } from './traffic.js';
 
 export type Word = string | number | Buffer;
 
-export type Command = { words: Word[] };
+/** A transaction whose last word has its packed events can also give its other form, which every node takes. */
+export type Command = { words: Word[]; unpacked?: (() => Word[]) | undefined };
 
 /** The option DUE of an append. It is an object, so that a link can tell it from data with the same text. */
 export const dueKeyword = Buffer.from('DUE');
@@ -29,6 +30,9 @@ export class Lost extends Error {
   }
 }
 
+type Hello = { version: Buffer; max_argument_bytes?: number; max_command_bytes?: number };
+
+const growthMax = 16; // how many times as large as its packed events a command can be in the other form
 const pingEvery = 3000; // milliseconds; less than the idle timeout of a load balancer
 const tooOld = /^0\.(\d|10)\./; // such a server lacks options and fields on which the client relies
 const settled = () => {};
@@ -53,6 +57,8 @@ export class Link {
   readonly noteFailure: () => void;
   #version = ''; // of the server
   #wasOpened = false;
+  #packedMax = 0; // bytes of packed events that are far from the limits of the node in both forms
+  #takesPacked: boolean | undefined; // unless the node has not been asked
   #owed = 0; // replies
   #heard = 0; // when the last one came, or the first of those that are owed was asked for
   #last: Promise<unknown> = Promise.resolve(); // settles when nothing is owed
@@ -93,7 +99,7 @@ export class Link {
   }
 
   /** What has not been sent at the end of `limit` is never sent. */
-  send({ words }: Command, limit: Limit): Promise<unknown> {
+  send(command: Command, limit: Limit): Promise<unknown> {
     // Each request starts the time-out of node-redis anew. Replies come in order, so while one is overdue, others lose
     // nothing if they wait for it.
     if (this.#owed > 0 && performance.now() - this.#heard > this.silence / 3) this.sendAfter(this.#last);
@@ -105,7 +111,8 @@ export class Link {
         if (limit.over) return;
         try {
           sent = this.#client.isReady;
-          this.#write(this.#known(words), resolve, fail);
+          this.#write(this.#known(this.#formOf(command)), resolve, fail);
+          if (command.unpacked && this.#takesPacked === undefined) this.#askForPacking();
         } catch (e) {
           fail(e);
         }
@@ -125,6 +132,20 @@ export class Link {
       this.#noteReply();
       onError(e);
     });
+  }
+
+  /** The form never decides whether a node refuses a transaction. */
+  #formOf({ words, unpacked }: Command): Word[] {
+    return !unpacked || (this.#takesPacked && (words.at(-1) as Buffer).length <= this.#packedMax) ? words : unpacked();
+  }
+
+  /** A server may have a module of its own in place of either command. Nobody waits for the answer. */
+  #askForPacking(): void {
+    this.#takesPacked = false;
+    this.#write(['COMMAND', 'DOCS', 'emappend', 'etappend'], (reply) => {
+      const docs = Object.values(reply ?? {}) as ({ history?: unknown } | null)[];
+      this.#takesPacked = docs.filter((one) => String(one?.history).includes('Added PACKED.')).length === 2;
+    }, settled);
   }
 
   #noteReply(): void {
@@ -151,11 +172,13 @@ export class Link {
   /** It sends HELLO again, because node-redis does not keep the reply to its own. */
   async #greet(): Promise<void> {
     try {
-      const hello = this.#client.sendCommand<{ version: Buffer }>(['HELLO'], commandOptions);
+      const hello = this.#client.sendCommand<Hello>(['HELLO'], commandOptions);
       const commitTimes = this.#client.sendCommand(['CLIENT', 'COMMIT-TIMES', 'ON'], commandOptions);
       commitTimes.catch(settled); // a server of 0.11 refuses it
-      const version = String((await hello).version);
+      const { version: name, max_argument_bytes: argumentMax = 0, max_command_bytes: commandMax = 0 } = await hello;
+      const version = String(name);
       this.#version = version;
+      this.#packedMax = Math.min(argumentMax, commandMax / growthMax);
       if (tooOld.test(version)) {
         throw new ErrorReply(`NOPROTO the server runs SierraDB ${version}, and this client needs 0.11.0 or newer: ` +
           'upgrade the servers first');

@@ -1,8 +1,8 @@
 /** Appends the events without data that go with an erasure. */
 import type { Connection } from './connection.js';
 import { SierraError, WrongVersion } from './errors.js';
-import { keyed, sent } from './event.js';
 import type { Source } from './history.js';
+import { appendOne } from './transaction.js';
 
 const maxTries = 10;
 
@@ -13,11 +13,8 @@ const maxTries = 10;
 export async function appendNotice(node: Connection, source: Source, name: string): Promise<number> {
   let expected: number | 'any' | 'empty' = 'any';
   for (let tries = 1; ; tries++) {
-    const notice = sent({ stream: source.stream, name, expected });
     try {
-      const words = ['EAPPEND', ...notice.words, ...keyed(source)];
-      const placed = await node.write<{ stream_version: number }>({ words }, source, [notice]);
-      return placed.stream_version;
+      return await appendOne(node, { stream: source.stream, name, expected }, source);
     } catch (e) {
       if (e instanceof WrongVersion && tries < maxTries) expected = e.current ?? 'empty';
       else if (e instanceof SierraError && e.code === 'INVALIDARG' && tries === 1) expected = 'empty';

@@ -4,7 +4,7 @@ import type { Connection } from './connection.js';
 import { keepsRules } from './difference.js';
 import { summaryOf } from './error-text.js';
 import { refusal, SierraError, WrongVersion } from './errors.js';
-import { sent, type Stored } from './event.js';
+import type { Stored } from './event.js';
 import { trim, type Trimmed } from './forget.js';
 import type { Anchor, Source } from './history.js';
 import type { Word } from './link.js';
@@ -12,6 +12,7 @@ import type { Mistakes } from './mistakes.js';
 import { appendNotice } from './notice.js';
 import { hasHashTag, keyOf } from './selection.js';
 import { checkShape, isCopyOf } from './state.js';
+import { appendOne } from './transaction.js';
 import { bytesOf, fieldsOf, quoted, valueOf } from './values.js';
 import { readWhole } from './whole-read.js';
 
@@ -137,8 +138,8 @@ export async function writeSnapshot(
     if (!isExact && !isTrusted) warnOfInexact(connection.mistakes, 'state', revision);
     const more = (isExact ? '' : ',"inexact":"state"') + (ignored.length > 0 ? `,"ignored":[${ignored.map((one) => quoted(one)).join()}]` : '');
     const metadata = Buffer.from(`{"stream":${quoted(source.stream)},"revision":${quoted(revision)},"version":${last.version},"id":"${last.id}"${more}}`);
-    const one = sent({ stream: streamOf(source), name, payload: payload.data, metadata, expected });
-    await connection.write({ words: ['EAPPEND', ...one.words, ...keyWords(source)] }, source, [one]);
+    const snapshot = { stream: streamOf(source), name, payload: payload.data, metadata, expected };
+    await appendOne(connection, snapshot, { stream: snapshot.stream, partitionKey: partitionKeyOf(source) });
     if (other) {
       connection.mistakes.warn('the last snapshots were of another revision; that is expected once for each stream after a new revision, ' +
         `and otherwise let retention keep ${recent} snapshots: "${streamOf(source)}" had "${other}", and now has "${revision}"`);

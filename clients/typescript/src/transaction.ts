@@ -1,7 +1,9 @@
 import type { Connection } from './connection.js';
 import { SierraError } from './errors.js';
-import { sent } from './event.js';
+import { addEvent, keyed, sent, type Encoded } from './event.js';
+import type { Source } from './history.js';
 import type { Word } from './link.js';
+import { packed, versionsIn } from './packed-append.js';
 import type { Prepared } from './prepare.js';
 import type { InSpan } from './spans.js';
 
@@ -24,7 +26,7 @@ export type Writer = {
 };
 
 type Committed = {
-  events: { stream_version: number }[];
+  events: { stream_version: number }[] | Buffer;
   partition_id: number;
   first_partition_sequence: number;
   position?: Buffer | null;
@@ -36,24 +38,34 @@ const keywords = ['EVENT_ID', 'PARTITION_KEY', 'EXPECTED_VERSION', 'TIMESTAMP', 
 /** Whether the server would read the stream and the name of an event as the due time of the event before. */
 const looksLikeDue = ({ stream, name }: Prepared): boolean => /^due$/i.test(stream) && /^\+?\d+$/.test(name);
 
+/** Appends one event, and returns its version. It gets the partition key of `source`. */
+export async function appendOne(connection: Connection, e: Encoded, source: Source): Promise<number> {
+  const one = sent(e);
+  const words = addEvent(['EAPPEND'], one);
+  words.push(...keyed(source));
+  return (await connection.write<{ stream_version: number }>({ words }, source, [one])).stream_version;
+}
+
 /** Appends all events or none. `options` come before the key, which is that of the first stream by default. */
 export async function transaction(
   { connection, asEffects }: Writer, events: Prepared[], options: Word[], key?: string,
 ): Promise<Appended> {
   const all = (asEffects?.(events) ?? events).map(sent);
   // EMAPPEND also takes a stream named TAG in any place.
-  const takesTags = options.includes('UNLESS') || all.some((one) => one.tagged);
+  const takesTags = options.includes('UNLESS') || all.some((one) => one.tags.length > 0);
   const reserved = takesTags ? [...keywords, 'TAG'] : keywords;
   const odd = events.find((e, i) => i > 0 && (reserved.includes(`${e.stream}`.toUpperCase()) || looksLikeDue(e)));
   if (odd) throw new SierraError(`INVALIDARG stream ${odd.stream} can only be that of the first event`);
   const common = key ?? (events[0]!.partitionKey || `{${events[0]!.stream}}`);
   const apart = events.findIndex((e) => e.partitionKey && e.partitionKey.toLowerCase() !== common.toLowerCase());
   if (apart >= 0) throw new SierraError(`INVALIDARG event ${apart} has a partition key of its own`);
-  const head = [takesTags ? 'ETAPPEND' : 'EMAPPEND', ...options, common];
-  const words = [...head, ...all.flatMap((one) => one.words)];
-  const reply: Committed = await connection.write({ words }, { partitionKey: common }, all);
+  const head = [takesTags ? 'ETAPPEND' : 'EMAPPEND', ...options];
+  const unpacked = () => all.reduce(addEvent, [...head, common]);
+  const bytes = packed(all);
+  const command = bytes ? { words: [...head, 'PACKED', common, bytes], unpacked } : { words: unpacked() };
+  const reply: Committed = await connection.write(command, { partitionKey: common }, all);
   return {
-    versions: reply.events.map((e) => e.stream_version),
+    versions: Buffer.isBuffer(reply.events) ? versionsIn(reply.events) : reply.events.map((e) => e.stream_version),
     partition: reply.partition_id,
     sequence: reply.first_partition_sequence,
     position: reply.position?.toString() ?? '',
