@@ -6,7 +6,9 @@ export const classOf = (value: object): string | undefined =>
 
 /** Whether a value is an array, or an object without a class. */
 export const isPlain = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null && (Array.isArray(value) || (classOf(value) ?? 'Object') === 'Object');
+  typeof value === 'object' && value !== null &&
+  (Object.getPrototypeOf(value) === Object.prototype || Array.isArray(value) ||
+    (classOf(value) ?? 'Object') === 'Object');
 
 /** The prototypes of a value, without that of Object. */
 export function prototypesOf(value: object): object[] {

@@ -129,7 +129,7 @@ export class SierraDB<E extends Events = Events> {
    */
   async append<N extends keyof E & string>(stream: string, name: N, data?: E[N], options?: Options): Promise<number> {
     if (options === undefined) checkData(data);
-    checkEvent(this.#mistakes, 'append', options ?? {}, []);
+    checkEvent(this.#mistakes, 'append', options ?? {});
     checkMissing(this.#mistakes, stream, options ?? {});
     const one = prepare({ ...options, stream, name, data }, '');
     return this.#writer.inSpan('append', stream, () => appendOne(this.#shared, one, one));

@@ -9,6 +9,8 @@ export type Declaration = {
   mayVary: boolean;
   /** An option of a union that does not fit has still looked up its fields. */
   hasUnion: boolean;
+  /** It converts no value, so it encodes a value to what it decodes from the same value. */
+  isSymmetric: boolean;
 };
 
 /** What is used of a schema of zod 4. */
@@ -25,8 +27,12 @@ type Definition = {
 
 const schemasMax = 1000; // a lazy schema may make new ones for ever
 const objectTypes = ['object', 'record', 'any', 'unknown', 'custom', 'transform'];
+const symmetricTypes = [
+  'object', 'array', 'tuple', 'record', 'union', 'optional', 'nullable', 'nonoptional', 'default', 'string', 'number',
+  'boolean', 'null', 'literal', 'enum', 'any', 'unknown', 'never',
+];
 
-export const customCode: Declaration = { isCustom: true, mayVary: true, hasUnion: false };
+export const customCode: Declaration = { isCustom: true, mayVary: true, hasUnion: false, isSymmetric: false };
 
 const isSchema = (value: unknown): value is Schema => (value as Partial<Schema> | undefined)?._zod?.def !== undefined;
 const known = new WeakMap<object, Declaration>();
@@ -38,7 +44,7 @@ export function declarationOf(codec: Codec<unknown>): Declaration {
 }
 
 function examine(codec: Codec<unknown>): Declaration {
-  if (codec === checkedJson) return { isCustom: false, mayVary: false, hasUnion: false };
+  if (codec === checkedJson) return { isCustom: false, mayVary: false, hasUnion: false, isSymmetric: true };
   const all = isSchema(codec) ? definitionsIn(codec) : [];
   if (all.length === 0 || all.length >= schemasMax) return customCode;
   const inputs = all.flatMap((one) => (one.in ? definitionsIn(one.in) : [])); // of transforms and codecs
@@ -50,6 +56,7 @@ function examine(codec: Codec<unknown>): Declaration {
     isCustom,
     mayVary: isCustom || fillsGaps || all.some(generates),
     hasUnion: all.some(triesObjects),
+    isSymmetric: all.every(({ type }) => symmetricTypes.includes(type)),
   };
 }
 

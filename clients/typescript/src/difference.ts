@@ -19,12 +19,16 @@ export function differenceOf(a: unknown, b: unknown, excuse?: Excuse): string[] 
     return excuse ? differenceOfInstances(a, b, excuse) : [];
   }
   for (const key of Object.keys(a)) {
-    const place = differenceOf(a[key], b[key], excuse);
-    if (place && !excuse?.(key, a[key], b[key])) return [key, ...place];
+    const part = a[key];
+    const other = b[key];
+    if (part === other) continue;
+    const place = differenceOf(part, other, excuse);
+    if (place && !excuse?.(key, part, other)) return [key, ...place];
   }
-  const isAdded = (key: string) => !Object.hasOwn(a, key) && b[key] !== undefined && !excuse?.(key, undefined, b[key]);
-  const added = Object.keys(b).find(isAdded);
-  return added === undefined ? undefined : [added];
+  for (const key of Object.keys(b)) {
+    if (!Object.hasOwn(a, key) && b[key] !== undefined && !excuse?.(key, undefined, b[key])) return [key];
+  }
+  return undefined;
 }
 
 /** Node.js takes quadratic time for the objects that two Sets or Maps have in different orders, so this sorts them. */

@@ -5,8 +5,9 @@ import { isOwn, refusal, Unreadable, withCodecError } from './errors.js';
 import type { Event, New, Options } from './event.js';
 import { FORGOTTEN } from './forget.js';
 import { checkCallback, checkOptions, kindOf, texts } from './options.js';
-import { readOfType, refuseChange } from './prepare.js';
+import { readOfType, refuseChange, type Prepared } from './prepare.js';
 import { isSchema, isSkippable, schemaIn } from './schema.js';
+import { symmetricCopyOf } from './symmetric.js';
 import { bytesOf, parse } from './values.js';
 import { NotWhole, readWhole, type Upcasting } from './whole-read.js';
 
@@ -81,12 +82,15 @@ export function eventType<T>(name: string, codec: Codec<T>, options: EventTypeOp
   }
 
   const reencoded = (e: Event) => jsonOf(codec, read(e), 'data');
-  const marks = { name, schema, ...(skippable.length > 0 && { skippable }), [readOfType]: reencoded };
+  const nameOfTags = `the tags of ${name}`;
   return {
     name,
     new(stream, data, more = {}) {
-      const all = [...texts(`the tags of ${name}`, tags?.(data)), ...texts('tags', more.tags)];
-      const e: New = { ...more, stream, ...marks, data: encode(name, codec, data, excuse) };
+      const all = texts(nameOfTags, tags?.(data)).concat(texts('tags', more.tags));
+      const json = symmetricCopyOf(codec, data) ?? encode(name, codec, data, excuse);
+      const e: New & Pick<Prepared, typeof readOfType> = { ...more, stream, name, schema, data: json };
+      if (skippable.length > 0) e.skippable = skippable;
+      e[readOfType] = reencoded;
       // The program may reuse its objects before it appends the event.
       if (all.length > 0 || more.tags) e.tags = [...new Set(all)];
       if (more.time instanceof Date) e.time = new Date(more.time);

@@ -115,14 +115,22 @@ const eventOptions = ['expected', 'metadata', 'id', 'time', 'due', 'tags', 'part
 const readFields = ['stream', 'name', 'version', 'data', 'payload', 'rawMetadata', 'partition', 'sequence', 'position', 'more',
   'commitTime', 'key', 'transaction', 'tries', 'run', 'idempotencyKey', 'receipt', 'cause', 'reason'];
 
-/** Checks the options of an event, beside which it has some `fields`. One that was read may be appended with all of its own. */
-export function checkEvent(mistakes: Mistakes, call: string, e: Options & { stream?: string }, fields: string[], at = '', how: Strictness = {}): void {
-  const own = typeof e === 'object' && e !== null && 'rawMetadata' in e ? readFields : [];
-  checkOptions(call, e, [...fields, ...eventOptions, ...own], at);
-  if (own.length > 0) return;
+const fieldsOf = {
+  append: eventOptions,
+  appendAll: ['stream', 'name', 'data', 'schema', 'skippable', ...eventOptions],
+};
+
+/** Checks the fields of an event. One that was read may be appended with all of its own. */
+export function checkEvent(
+  mistakes: Mistakes, call: keyof typeof fieldsOf, e: Options & { stream?: string }, at = '', how: Strictness = {},
+): void {
+  const wasRead = typeof e === 'object' && e !== null && 'rawMetadata' in e;
+  checkOptions(call, e, wasRead ? [...fieldsOf[call], ...readFields] : fieldsOf[call], at);
+  if (wasRead) return;
   const strictness = { strict: e.strict ?? how.strict };
   checkTags(mistakes, e.tags, strictness);
   checkMissing(mistakes, e.stream, strictness);
+  if (e.time === undefined) return;
   if (looksLikeSeconds(Number(e.time))) {
     refuse('the time of an event lies in 1970, because a number counts milliseconds and not seconds; pass a Date, as in new Date(seconds * 1000)', strictness);
   }
@@ -142,6 +150,7 @@ export function checkMissing(mistakes: Mistakes, text: unknown, call: Strictness
 
 /** Refuses a tag such as a part of 'a, b'. */
 export function checkTags(mistakes: Mistakes, tags: unknown, call: Strictness): void {
+  if (tags === undefined) return;
   for (const tag of [tags].flat()) checkMissing(mistakes, tag, call);
   const odd: unknown = [tags].flat().find((tag) => typeof tag === 'string' && tag !== tag.trim());
   if (odd === undefined) return;

@@ -18,15 +18,20 @@ const mistakes: Record<string, RegExp> = {
 
 /** Refuses an option with an unknown name. `at` is where errors say that the object is. */
 export function checkOptions(call: string, options: unknown, known: readonly string[], at = ''): void {
-  const takes = () => `${call} takes { ${known.join(', ')} }`;
   if (typeof options !== 'object' || options === null || Array.isArray(options)) {
-    throw new TypeError(`${takes()}, got ${kindOf(options)}`);
+    throw new TypeError(`${takes(call, known)}, got ${kindOf(options)}`);
   }
-  const key = Object.keys(options).find((name) => !known.includes(name));
-  if (key === undefined) return;
+  for (const key of Object.keys(options)) {
+    if (!known.includes(key)) throw new TypeError(`${at}${key} is not known: ${remedyFor(key, call, options, known)}`);
+  }
+}
+
+const takes = (call: string, known: readonly string[]): string => `${call} takes { ${known.join(', ')} }`;
+
+function remedyFor(key: string, call: string, options: object, known: readonly string[]): string {
   const plain = key.replaceAll('_', '').toLowerCase();
   const meant = known.find((name) => name.toLowerCase() === plain || mistakes[name]?.test(key));
-  throw new TypeError(`${at}${key} is not known: ${meant && !(meant in options) ? `it is called ${meant}` : takes()}`);
+  return meant && !(meant in options) ? `it is called ${meant}` : takes(call, known);
 }
 
 /** Checks an option that can only repeat what the client always does. */
@@ -44,9 +49,12 @@ export function checkNoMore(more: unknown[], text: string): void {
   if (!isCallback && more.some((argument) => argument !== undefined && argument !== null)) throw new TypeError(text);
 }
 
+const isNoWord = (word: unknown): boolean =>
+  typeof word !== 'string' && typeof word !== 'number' && typeof word !== 'bigint' && !Buffer.isBuffer(word);
+
 /** Refuses an argument that is no text, number or Buffer, and names the keyword before it. */
 export function checkWords(words: Word[]): void {
-  const odd = words.findIndex((w) => !['string', 'number', 'bigint'].includes(typeof w) && !Buffer.isBuffer(w));
+  const odd = words.findIndex(isNoWord);
   if (odd < 0) return;
   const before = words[odd - 1];
   const place = odd > 1 && typeof before === 'string' && /^[A-Z_]{4,20}$/.test(before) ? `the value of ${before}` : `argument ${odd}`;
@@ -57,6 +65,7 @@ export function checkWords(words: Word[]): void {
 
 /** Names, tags or prefixes. Without types, one string may stand alone. */
 export function texts(what: string, values: readonly string[] | undefined): string[] {
+  if (values === undefined) return [];
   const list = [values ?? []].flat();
   const odd = list.findIndex((value) => typeof value !== 'string');
   if (odd >= 0) throw new TypeError(`${what} must be an array of strings, but has ${kindOf(list[odd])}`);

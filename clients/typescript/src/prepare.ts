@@ -46,7 +46,8 @@ export function prepareAll(mistakes: Mistakes, events: New[], call: Strictness =
   }
   if (events.length === 0) throw new TypeError('appendAll needs at least one event');
   return events.map((e, i) => {
-    checkEvent(mistakes, 'appendAll', e, ['stream', 'name', 'data', 'schema', 'skippable'], `events[${i}].`, call);
-    return prepare(e, `events[${i}].`, call);
+    const at = `events[${i}].`;
+    checkEvent(mistakes, 'appendAll', e, at, call);
+    return prepare(e, at, call);
   });
 }

@@ -48,7 +48,7 @@ function missingField(
     if (value === other || value === null || value === undefined) continue;
     if (other instanceof Date && typeof value === 'string' && other.getTime() === Date.parse(value)) continue;
     const isThere = other !== undefined && other !== null && Object.hasOwn(others, key);
-    if (!isThere || (compares && outlineOf(value) !== outlineOf(other))) {
+    if (!isThere || (compares && !haveSameOutline(value, other))) {
       if (maySkip(key) && !isThere) continue;
       if (!maySkip(key) && !isRead(stored, key)) return key;
     }
@@ -62,6 +62,13 @@ function missingField(
 function outlineOf(value: unknown): unknown {
   if (!Array.isArray(value)) return hasParts(value) ? Object : value;
   return `[${value.map((part) => (hasParts(part) ? '{}' : String(part))).join()}]`;
+}
+
+/** Most arrays have the same parts, which shows without a text of them. */
+function haveSameOutline(a: unknown, b: unknown): boolean {
+  const haveSameParts = Array.isArray(a) && Array.isArray(b) && a.length === b.length &&
+    a.every((part, i) => part === b[i] || (hasParts(part) && hasParts(b[i])));
+  return haveSameParts || outlineOf(a) === outlineOf(b);
 }
 
 /** Code that copies an object may turn `grace_millis` into `graceMillis`. */

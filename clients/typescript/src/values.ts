@@ -40,7 +40,36 @@ function isPlainJson(value: unknown, depth: number): boolean {
   if (typeof value === 'number') return Math.abs(value) <= Number.MAX_SAFE_INTEGER;
   if (typeof value === 'string' || typeof value === 'boolean' || value === null || value === undefined) return true;
   if (!isPlain(value) || 'toJSON' in value || depth === depthMax) return false;
-  return Object.values(value).every((part) => isPlainJson(part, depth + 1));
+  if (Array.isArray(value)) {
+    for (const part of value) if (!isPlainJson(part, depth + 1)) return false;
+    return true;
+  }
+  for (const key in value) if (!isPlainJson(value[key], depth + 1)) return false;
+  return true;
+}
+
+/**
+ * What `parse` gives for the JSON of a value, without the way through a text. It is undefined unless the value consists
+ * of what JSON keeps as it is, apart from fields that are undefined.
+ */
+export function jsonCopyOf(value: unknown, depth = 0): unknown {
+  if (typeof value === 'number') return Math.abs(value) <= Number.MAX_SAFE_INTEGER ? value + 0 : undefined; // no -0
+  if (typeof value === 'string' || typeof value === 'boolean' || value === null) return value;
+  if (!isPlain(value) || 'toJSON' in value || depth === depthMax) return undefined;
+  if (Array.isArray(value)) {
+    const parts: unknown[] = [];
+    for (const part of value) parts.push(jsonCopyOf(part, depth + 1));
+    return parts.includes(undefined) ? undefined : parts;
+  }
+  const copy: Record<string, unknown> = {};
+  for (const key of Object.keys(value)) {
+    const part = value[key];
+    if (part === undefined) continue;
+    const copied = jsonCopyOf(part, depth + 1);
+    if (copied === undefined || key === '__proto__') return undefined;
+    copy[key] = copied;
+  }
+  return copy;
 }
 
 const tagOf = (value: unknown): string => Object.prototype.toString.call(value).slice('[object '.length, -1);

@@ -2,6 +2,7 @@
 import { Changed, jsonOf, roundTrip, type Codec } from './codec.js';
 import { customCode, declarationOf } from './declaration.js';
 import type { Excuse } from './difference.js';
+import { symmetricCopyOf } from './symmetric.js';
 import { addsField, unreadField } from './unread-fields.js';
 import { copyOf, fieldsOf, hasParts, nameOf, partsOf } from './values.js';
 import { variationOf } from './variation.js';
@@ -58,7 +59,7 @@ function checkedResult<T>(
 ): T {
   const excuse: Excuse = (key, a, b) => how.excuse(key, a, b) || (b === undefined && maySkip(key));
   try {
-    return roundTrip(codec, data, 'the result of the upcaster', excuse).decoded;
+    return symmetricCopyOf(codec, data) ?? roundTrip(codec, data, 'the result of the upcaster', excuse).decoded;
   } catch (e) {
     // The upcaster has passed on a stored field that the codec lacks.
     if (!(e instanceof Changed && partsOf(json).some(([key]) => key === e.key))) throw e;
