@@ -1,5 +1,6 @@
 /** A read model with one row for each order, in PostgreSQL with node-postgres. docs/guides/read-models.md explains it. */
-import { batched, eventType, Forgotten, ignore, on, projection, type Database, type Event, type SierraDB } from 'sierradb';
+import { batched, eventType, Forgotten, ignore, on, projection, queued } from 'sierradb';
+import type { Database, Event, Queue, SierraDB } from 'sierradb';
 import { z } from 'zod';
 
 export const Placed = eventType('Placed', z.object({ customer: z.string() }));
@@ -12,13 +13,13 @@ type Sql = { query<Row>(text: string, values: unknown[]): Promise<{ rows: Row[] 
 export function simpleOrders(db: SierraDB, database: Database<Sql>) {
   const insert = 'INSERT INTO orders (id, customer, cents) VALUES ($1, $2, 0)';
   const add = 'UPDATE orders SET cents = cents + $1, last_item_at = $2 WHERE id = $3';
-  const cases = projection<Sql>(['order-'],
-    on(Placed, (sql, e) => sql.query(insert, [e.stream, e.data.customer])),
-    on(ItemAdded, (sql, e) => sql.query(add, [e.data.cents, e.time, e.stream])),
-    on(Forgotten, (sql, e) => sql.query('DELETE FROM orders WHERE id = $1', [e.stream])),
+  const cases = projection<Queue<Sql>>(['order-'],
+    on(Placed, (sql, e) => sql.queue(insert, [e.stream, e.data.customer])),
+    on(ItemAdded, (sql, e) => sql.queue(add, [e.data.cents, e.time, e.stream])),
+    on(Forgotten, (sql, e) => sql.queue('DELETE FROM orders WHERE id = $1', [e.stream])),
     ignore(Viewed),
   );
-  return db.readModel('orders', database, cases);
+  return db.readModel('orders', database, queued(cases));
 }
 
 type Order = { id: string; customer: string; cents: number; lastItemAt: Date | null };

@@ -20,7 +20,7 @@ const asUsual = 'SET LOCAL enable_seqscan TO DEFAULT';
 // With these errors, SQLite may roll a transaction back by itself.
 const ownRollback = /disk is full|disk I\/O|out of memory|interrupted|is locked/;
 
-type Work = (sql: unknown) => Steps<void>;
+type Work = (session: Session<unknown>) => Steps<void>;
 
 /** `position` is empty without a row, and `tableId` undefined without a table. PostgreSQL gives each new table another id. */
 type Stored = { position: string; tableId: string | undefined };
@@ -160,7 +160,7 @@ export class RunCheckpoint {
   *#work(session: Session<unknown>, work: Work, identity: unknown): Steps<boolean> {
     const failures: unknown[] = [];
     try {
-      yield* work(session.sql);
+      yield* work(session);
     } catch (e) {
       if (!this.#row.isPostgres && (ownRollback.test(String(e)) || String(e).endsWith(mustBlock))) throw e;
       failures.push(e);

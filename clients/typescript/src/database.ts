@@ -1,5 +1,6 @@
 /** The SQL databases of read models. This package imports no driver: the types describe what it calls. */
 import { SierraError } from './errors.js';
+import type { Sender } from './queue.js';
 
 /** Yields what a driver or a handler has returned, and gets the result. So one text serves blocking drivers and others. */
 export type Steps<Result> = Generator<unknown, Result, unknown>;
@@ -12,6 +13,8 @@ export type Session<Sql> = {
   execute(statement: string): unknown;
   /** Gives the rows of a query. */
   rows(query: string): unknown;
+  /** Makes the queue of a batch. */
+  makeSender(): Sender;
   /** Gets the id of the transaction, by which another connection can ask about it. */
   noteTransaction?(id: string): void;
   /** Throws if a handler has returned before its statements have ended. */
@@ -48,10 +51,34 @@ export function sqlite<Db extends { exec(sql: string): unknown; prepare(sql: str
   return {
     dialect: 'sqlite',
     use(make) {
-      const steps = make({ sql: db, execute, rows });
+      const steps = make({ sql: db, execute, rows, makeSender: () => senderOf(db) });
       let step = steps.next();
       while (!step.done) step = isThenable(step.value) ? steps.throw(new SierraError(`INVALIDARG ${mustBlock}`)) : steps.next(step.value);
       return step.value;
     },
+  };
+}
+
+type Prepared = { run(...values: unknown[]): unknown };
+
+/** SQLite has no round trips to save, so it runs each statement at once. */
+function senderOf(db: { prepare(sql: string): unknown }): Sender {
+  const prepared = new Map<string, Prepared>();
+  const failures: unknown[] = [];
+  const send = () => {
+    if (failures.length > 0) throw failures[0];
+  };
+  return {
+    add({ text }, values) {
+      send();
+      try {
+        if (!prepared.has(text)) prepared.set(text, db.prepare(text) as Prepared);
+        prepared.get(text)!.run(...values);
+      } catch (e) {
+        failures.push(e);
+        throw e;
+      }
+    },
+    send,
   };
 }

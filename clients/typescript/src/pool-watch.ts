@@ -12,7 +12,9 @@ export type PgClient = {
   release(destroy: boolean): void;
   on(event: 'error', listener: () => void): unknown;
   off(event: 'error', listener: () => void): unknown;
-  connection?: { stream?: { bytesRead?: number; destroy(): void } };
+  /** Whether it sends a statement before the earlier ones are answered. */
+  pipeline?: boolean;
+  connection?: { stream?: { bytesRead?: number; destroy(): void; cork?(): void; uncork?(): void } };
 };
 
 type Unpooled = Pick<PgClient, 'query' | 'on'> & { connect(): Promise<unknown>; end(): Promise<unknown> };

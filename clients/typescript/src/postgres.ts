@@ -2,6 +2,7 @@
 import { isThenable, type Database, type Session, type Steps } from './database.js';
 import { refusal } from './errors.js';
 import { PoolWatch, type PgClient, type PgPool } from './pool-watch.js';
+import { fixedForPostgres, type Sender } from './queue.js';
 import { SilenceWatch } from './silence-watch.js';
 import { transactionPool, type Query } from './transaction-pool.js';
 
@@ -12,7 +13,8 @@ const ignore = (): void => {};
 /**
  * A `Pool` of node-postgres. Handlers get the `query` of the connection that has the transaction. Give the model a
  * small pool of its own, because requests that call `wait` could hold all connections of a shared one. The model
- * notices a connection that has fallen silent, as after a failover, so the pool needs no time limits.
+ * notices a connection that has fallen silent, as after a failover, so the pool needs no time limits. With the
+ * pool's option `pipeline: true`, the statements of a `queued` projection share their round trips.
  */
 export function postgres<Pool extends AnyPool>(pool: Pool): Database<Pick<Pool, 'query'>>;
 /**
@@ -77,6 +79,37 @@ class PgSession<Sql> implements Session<Sql> {
     const result = this.#client.query(...args);
     return isThenable(result) ? this.#watch.expect(result) : result;
   };
+
+  makeSender(): Sender {
+    const waiting: object[] = [];
+    let sent = Promise.resolve();
+    return {
+      add: ({ name, text }, values) => waiting.push({ name, text, values: values.map(fixedForPostgres) }),
+      send: () => {
+        const statements = waiting.splice(0);
+        sent = sent.then(() => this.#sendAll(statements));
+        return sent;
+      },
+    };
+  }
+
+  async #sendAll(statements: object[]): Promise<void> {
+    if (!this.#client.pipeline) {
+      for (const statement of statements) await this.#query(statement);
+      return;
+    }
+    const stream = this.#client.connection?.stream;
+    const results: unknown[] = [];
+    stream?.cork?.(); // for one write
+    try {
+      for (const statement of statements) results.push(this.#query(statement));
+    } finally {
+      stream?.uncork?.();
+    }
+    // The statements after one that fails only say that the transaction is aborted.
+    const failure = (await Promise.allSettled(results)).find((result) => result.status === 'rejected');
+    if (failure) throw failure.reason;
+  }
 
   async execute(statement: string): Promise<number | null> {
     if (statement === 'ROLLBACK') this.isOver = true; // a statement that is queued behind it would commit by itself

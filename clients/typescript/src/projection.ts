@@ -1,7 +1,7 @@
 /** Which events a read model gets, and which of its handlers gets each. */
 import { types } from 'node:util';
 import { fingerprint, sourceOf } from './aggregate.js';
-import { isThenable, mustBlock, type Steps } from './database.js';
+import { isThenable, mustBlock, type Session, type Steps } from './database.js';
 import type { Duration } from './duration.js';
 import type { Event, Events, Undecoded } from './event.js';
 import { ERASED, FORGOTTEN } from './forget.js';
@@ -10,6 +10,7 @@ import { refuse, type Mistakes } from './mistakes.js';
 import { checkCallback, checkFixed, checkFlag, checkOptions } from './options.js';
 import { lazy } from './page.js';
 import { filterOf, itemsOf, matches, type Query } from './query.js';
+import { queueOf, takesQueue } from './queue.js';
 import { casesOf, isIgnore } from './readers.js';
 import { checkFilter, checkUndefined, narrowing, type Filter } from './selection.js';
 
@@ -23,7 +24,7 @@ export type Projection<Sql, E extends Events = Events> = Filter & {
   applyBatch?(this: void, sql: Sql, events: Event<E>[]): unknown;
   /**
    * Gets the notice of `forget` for each stream with the model's prefixes, and deletes its rows. With `IGNORE`, no
-   * handler gets the notice. A result of `projection` or `batched` has it.
+   * handler gets the notice. A result of `projection`, `queued` or `batched` has it.
    */
   onForgotten(this: void, sql: Sql, notice: Event): unknown;
   /** Also passes on the erased events of those streams. */
@@ -65,6 +66,9 @@ export class Projector {
     for (const name of handlers) {
       checkCallback(name, given[name]);
       if (blocks && types.isAsyncFunction(given[name])) throw new TypeError(mustBlock);
+    }
+    if (given.apply && takesQueue in given.apply && !(takesQueue in given.onForgotten || isIgnore(given.onForgotten))) {
+      throw new TypeError('a queued projection has its own onForgotten: give the projection a case for Forgotten');
     }
     checkFlag('erased', given.erased);
     checkFlag('allowDeleted', given.allowDeleted);
@@ -124,7 +128,20 @@ export class Projector {
   };
 
   /** Calls the handlers. `progress` gets the event that a handler got last, or the first of those that it got together. */
-  *apply(sql: unknown, batch: Undecoded[], progress: { last?: Undecoded }): Steps<void> {
+  *apply(session: Session<unknown>, batch: Undecoded[], progress: { last?: Undecoded }): Steps<void> {
+    const { apply } = this.#given;
+    if (!(apply && takesQueue in apply)) return yield* this.#callHandlers(session.sql, batch, progress);
+    const sender = session.makeSender();
+    const { queue, end } = queueOf(sender, () => session.sql);
+    try {
+      yield* this.#callHandlers(queue, batch, progress);
+    } finally {
+      end();
+    }
+    yield sender.send();
+  }
+
+  *#callHandlers(sql: unknown, batch: Undecoded[], progress: { last?: Undecoded }): Steps<void> {
     const { apply, applyBatch } = this.#given;
     const onForgotten = this.#onForgotten;
     const handlerOf = (e: Undecoded) => (e.name === FORGOTTEN && onForgotten) || apply;

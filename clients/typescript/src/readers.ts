@@ -9,6 +9,7 @@ import { ERASED, FORGOTTEN } from './forget.js';
 import type { Leased } from './groups.js';
 import { checkCallback, kindOf, texts } from './options.js';
 import type { Query, QueryItem } from './query.js';
+import { takesQueue, type Queue } from './queue.js';
 
 /** What a reader does with the events of some types. `Context` is the state, the job or the transaction. Get it from `on` or `ignore`. */
 export type Case<Context, Result> = {
@@ -100,6 +101,25 @@ export function projection<Sql>(
   Object.assign(apply, { [fingerprint]: () => table.fingerprint() });
   const onForgotten = table.ignored.includes(FORGOTTEN) ? IGNORE : apply;
   return { query: { prefixes: streams, ...selection }, apply, onForgotten };
+}
+
+/**
+ * Lets the cases of a `projection` queue their statements, so that a batch takes few round trips. Each case gets a
+ * `Queue` in place of the connection. For PostgreSQL, give the pool the option `pipeline: true`.
+ */
+export function queued<Sql>(
+  cases: { query: Query; apply: (queue: Queue<Sql>, e: Event) => unknown; onForgotten: OnForgotten<Queue<Sql>> },
+): { query: Query; apply: (sql: Sql, e: Event) => unknown; onForgotten: OnForgotten<Sql> } {
+  const { query, apply, onForgotten } = { ...cases };
+  if (typeof apply !== 'function' || typeof onForgotten !== 'function') {
+    throw new TypeError('queued takes a result of projection');
+  }
+  // The runner passes the queue to a handler with the mark.
+  const marked = (handler: typeof apply) => Object.assign((sql: Sql, e: Event) => handler(sql as Queue<Sql>, e), {
+    [takesQueue]: true,
+    [fingerprint]: () => sourceOf(handler),
+  });
+  return { query, apply: marked(apply), onForgotten: isIgnore(onForgotten) ? IGNORE : marked(onForgotten) };
 }
 
 /**

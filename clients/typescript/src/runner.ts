@@ -103,7 +103,7 @@ export class Runner {
     try {
       const won = to.stored === at
         ? (await this.#checkpoint.load()) === at // the database may have lost commits, in a failover or a restore
-        : await this.#checkpoint.swap(at, to.stored, (sql) => projector.apply(sql, events, progress), watched);
+        : await this.#checkpoint.swap(at, to.stored, (session) => projector.apply(session, events, progress), watched);
       if (won) this.#logBeginning(at, to.stored);
       this.#at = to;
       this.#failures = 0;

@@ -3,7 +3,8 @@ import assert from 'node:assert/strict';
 import { EventEmitter, once } from 'node:events';
 import { test, type TestContext } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import { IGNORE, postgres, SierraDB, sqlite, type ReadModel } from 'sierradb';
+import { eventType, Forgotten, ignore, IGNORE, json, on, postgres, projection, queued, SierraDB } from 'sierradb';
+import { sqlite, type Queue, type ReadModel } from 'sierradb';
 import { migrated, Server, warningsOf } from './server.js';
 
 const onForgotten = IGNORE;
@@ -31,6 +32,40 @@ test('a statement that a handler does not await is not committed', async (t) => 
     ['first', 'refused']);
   assert.throws(() => postgres({ query } as typeof pool), /takes a Pool/);
 });
+
+for (const pipeline of [false, true]) {
+  test(`a queue keeps its values, and ${pipeline ? 'uses the' : 'needs no'} pipeline of the driver`, async (t) => {
+    warningsOf(t);
+    const sent: unknown[] = [];
+    let [open, mostOpen] = [0, 0];
+    const query = async (statement: string | { values: unknown[] }) => {
+      if (typeof statement !== 'string') sent.push(statement.values);
+      open++;
+      mostOpen = Math.max(mostOpen, open);
+      await setImmediate();
+      open--;
+      return { rowCount: 1, rows: [] };
+    };
+    const client = Object.assign(new EventEmitter(), { query, pipeline, release() {} });
+    const pool = { totalCount: 0, query, connect: () => Promise.resolve(client) };
+    let kept: Queue<unknown> | undefined;
+    const cases = projection<Queue<unknown>>(['a'], ignore(Forgotten), on(eventType('One', json<object>()), (sql) => {
+      const [time, bytes, list, object] = [new Date(0), Buffer.from('a'), [[1]], { n: 1 }];
+      sql.queue('first', [time, bytes, list, object, { toPostgres: () => object.n }]);
+      time.setTime(1);
+      bytes.fill(0);
+      list[0]!.push(2);
+      object.n++;
+      sql.queue({ name: 'second', text: 'second' });
+      assert.throws(() => sql.queue('third', 'value' as never), /one array/);
+      kept = sql;
+    }));
+    await (await withOneEvent(t)).readModel('m', postgres(pool), queued(cases)).catchUp();
+    assert.deepEqual(sent, [[new Date(0), Buffer.from('a'), [[1]], '{"n":1}', 1], []]);
+    assert.equal(mostOpen, pipeline ? 2 : 1);
+    assert.throws(() => kept!.queue('late'), /has ended/);
+  });
+}
 
 test('waits share a probe, but none that began before them', async (t) => {
   const db = await withOneEvent(t);

@@ -15,10 +15,13 @@ const binary = process.env.SIERRADB ?? 'sierradb';
 /** Runs a command of the binary that ends by itself. */
 export const tool = (...words: string[]) => promisify(execFile)(binary, words);
 
+const folders: string[] = [];
+process.on('exit', () => folders.forEach((dir) => rmSync(dir, { recursive: true, force: true })));
+
 /** A folder that goes when all servers of the tests have ended. */
 export function folder(): string {
   const dir = mkdtempSync(join(tmpdir(), 'sierradb-'));
-  process.on('exit', () => rmSync(dir, { recursive: true, force: true }));
+  folders.push(dir);
   return dir;
 }
 

@@ -2,16 +2,21 @@
 const { createInterface } = require('node:readline');
 
 const [driver, folder] = process.argv.slice(2);
-const { SierraDB, batched, eventType, Forgotten, ignore, IGNORE, ignoreOthers, on, postgres, projection, sqlite } =
-  require(folder);
+const {
+  SierraDB, batched, eventType, Forgotten, ignore, IGNORE, ignoreOthers, on, postgres, projection, queued, sqlite,
+} = require(folder);
 const blocks = driver === 'sqlite';
 const [databases, models] = [new Map(), new Map()];
 let db;
 
 function open(url) {
-  if (!blocks) return new (require('pg').Pool)({ connectionString: url, max: 3 }).on('error', console.error);
+  const options = { connectionString: url, max: 3, pipeline: true };
+  if (!blocks) return new (require('pg').Pool)(options).on('error', console.error);
   const file = new (require('node-sqlite3-wasm').Database)(url); // it needs no compiler, and runs on Node.js 20
   file.exec('PRAGMA busy_timeout = 60000');
+  // The statements of node:sqlite take their values one by one, and those of this driver as an array.
+  const prepare = file.prepare.bind(file);
+  file.prepare = (text) => Object.assign(prepare(text), { run: (...values) => file.run(text, values) });
   return file;
 }
 
@@ -43,11 +48,40 @@ async function applyAsync(r, sql, events) {
   await insert(r, sql, events);
 }
 
+function queuedHandler(r) {
+  const queue = (sql, text, ...values) => {
+    let n = 0;
+    sql.queue(blocks ? text : text.replaceAll('?', () => `$${++n}`), values);
+    values[values.length - 1] = 'Poison';
+  };
+  const withConnection = (sql, use) => (blocks ? use(sql.connection()) : sql.connection().then(use));
+  const insertRow = `INSERT INTO ${r.model} VALUES (?, ?, ?)`;
+  const handlers = {
+    Rename: (sql, e) => queue(sql, `UPDATE ${r.model} SET name = name || '+' WHERE stream = ?`, e.stream),
+    Count: (sql) => withConnection(sql, (connection) =>
+      execute(connection, `INSERT INTO ${r.model} SELECT 'a', 0, 'Saw' || count(*) FROM ${r.model}`)),
+    Hide(sql) {
+      try {
+        return blocks ? sql.connection() : sql.connection().catch(() => {});
+      } catch {
+        return undefined;
+      }
+    },
+    Refused: (sql) => queue(sql, insertRow, 'secret', 0, 'Poison'),
+    Forgotten: (sql, e) => queue(sql, `DELETE FROM ${r.model} WHERE stream = ?`, e.stream),
+  };
+  return (sql, e) => (handlers[e.name] ? handlers[e.name](sql, e) : queue(sql, insertRow, e.stream, e.version, e.name));
+}
+
 function typed(r, applyBatch) {
   const typeOf = (name) => eventType(name, { decode: () => ({}) });
-  const handle = r.handler ? (rows, e) => rows.push(e) : (sql, e) => applyBatch(sql, [e]);
-  const ignored = [ignore(Forgotten, ...(r.ignored ?? []).map(typeOf)), ...(r.ignore_others ? [ignoreOthers()] : [])];
-  const cases = projection([r.prefix], ...ignored, ...r.cases.map((name) => on(typeOf(name), handle)));
+  const isQueued = r.handler === 'queued';
+  const collect = r.handler ? (rows, e) => rows.push(e) : (sql, e) => applyBatch(sql, [e]);
+  const handle = isQueued ? queuedHandler(r) : collect;
+  const notice = isQueued && r.notices ? on(Forgotten, handle) : ignore(Forgotten);
+  const ignored = [ignore(...(r.ignored ?? []).map(typeOf)), ...(r.ignore_others ? [ignoreOthers()] : [])];
+  const cases = projection([r.prefix], notice, ...ignored, ...r.cases.map((name) => on(typeOf(name), handle)));
+  if (isQueued) return queued(cases);
   return r.handler ? batched(cases, () => (blocks ? [] : Promise.resolve([])), (sql, rows) => applyBatch(sql, rows)) : cases;
 }
 
