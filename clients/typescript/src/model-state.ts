@@ -15,6 +15,10 @@ export type ModelPage = { events: Undecoded[]; position: string; more: boolean }
 
 export class ModelState {
   failure: string | undefined; // of the last try in this process
+  /** Whether the last batch that this process knows of was its own. */
+  isLeading = false;
+  /** Each gets the position after each batch that this process commits. */
+  readonly listeners = new Set<(position: string) => void>();
   readonly filterCheck: FilterCheck = new FilterCheck(this);
 
   constructor(

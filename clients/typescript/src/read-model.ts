@@ -77,26 +77,44 @@ export class ReadModel {
     if (options.partitionKey && options.stream === undefined) throw new TypeError('partitionKey goes with a stream');
     const limit = Math.min(millisecondsOf('timeout', timeout), 2 ** 31 - 1);
     let backlog: Backlog | undefined;
-    let isLate = false;
+    let committed = ''; // by this process, since the call began
+    let isOver = false;
     const poll = async () => {
       backlog = await this.#measure(options);
-      for (let pause = 2; backlog.first && !isLate; pause = Math.min(2 * pause, longestPoll)) {
+      if (backlog.isReachedBy(committed)) return;
+      // A runner of this process ends the wait, so polls are only for the case that it fails.
+      const first = this.#model.isLeading && backlog.isExact ? longestPoll / 2 : 2;
+      for (let pause = first; backlog.first && !isOver; pause = Math.min(2 * pause, longestPoll)) {
         await this.#model.probes.pause(pause);
-        const [lacking, isLong] = [backlog, pause > longestPoll / 2];
-        await this.#model.fromCheckpoint(lacking.partitions, async (position) => {
-          if (lacking.isReachedBy(position)) lacking.first = undefined;
-          // The events may be deleted, or a trim may have stopped the model anywhere in its next batch.
-          else if (isLong) await lacking.search(position, lacking.allowsDeleted ? 1 : batchSize);
-          else if (!lacking.isExact) await lacking.search(position);
-        });
+        if (!isOver) await this.#look(backlog, pause > longestPoll / 2);
       }
     };
-    return new Promise((resolve, reject) => {
-      const timer = setTimeout(() => {
-        isLate = true;
-        reject(this.#behind(backlog?.first));
-      }, limit);
-      poll().finally(() => clearTimeout(timer)).then(resolve, reject);
+    let timer: NodeJS.Timeout | undefined;
+    let listener: (position: string) => void;
+    try {
+      await new Promise<void>((resolve, reject) => {
+        timer = setTimeout(() => reject(this.#behind(backlog?.first)), limit);
+        listener = (position) => {
+          committed = position;
+          if (backlog?.isReachedBy(position)) resolve();
+        };
+        this.#model.listeners.add(listener);
+        poll().then(resolve, reject);
+      });
+    } finally {
+      isOver = true;
+      clearTimeout(timer);
+      this.#model.listeners.delete(listener!);
+    }
+  }
+
+  /** Reads the checkpoint, and notes what the model still lacks. */
+  #look(lacking: Backlog, isLong: boolean): Promise<void> {
+    return this.#model.fromCheckpoint(lacking.partitions, async (position) => {
+      if (lacking.isReachedBy(position)) lacking.first = undefined;
+      // The events may be deleted, or a trim may have stopped the model anywhere in its next batch.
+      else if (isLong) await lacking.search(position, lacking.allowsDeleted ? 1 : batchSize);
+      else if (!lacking.isExact) await lacking.search(position);
     });
   }
 

@@ -62,6 +62,8 @@ export class Runner {
     } catch (e) {
       if (!this.#hasEnded()) await (own.closed ? this.#model.probes : own).pause(this.#delayAfter(e));
       return false;
+    } finally {
+      this.#model.isLeading = false;
     }
   }
 
@@ -105,6 +107,8 @@ export class Runner {
         ? (await this.#checkpoint.load()) === at // the database may have lost commits, in a failover or a restore
         : await this.#checkpoint.swap(at, to.stored, (session) => projector.apply(session, events, progress), watched);
       if (won) this.#logBeginning(at, to.stored);
+      if (won) this.#model.listeners.forEach((listener) => listener(to.position));
+      this.#model.isLeading = won;
       this.#at = to;
       this.#failures = 0;
       this.#model.failure = undefined;

@@ -5,6 +5,7 @@ import { test, type TestContext } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { eventType, Forgotten, ignore, IGNORE, json, on, postgres, projection, queued, SierraDB } from 'sierradb';
 import { sqlite, type Queue, type ReadModel } from 'sierradb';
+import { Connection } from '../src/connection.js';
 import { migrated, Server, warningsOf } from './server.js';
 
 const onForgotten = IGNORE;
@@ -81,6 +82,22 @@ test('waits share a probe, but none that began before them', async (t) => {
   await setImmediate();
   assert.equal(probes, 2);
   await Promise.all(later);
+});
+
+test('a runner of the same process ends a wait without a poll', { timeout: 20_000 }, async (t) => {
+  warningsOf(t);
+  const db = await withOneEvent(t);
+  const model = db.readModel('m', sqlite(migrated()), { apply() {}, onForgotten });
+  const news = new EventEmitter();
+  t.mock.method(Connection.prototype, 'pause', () => {
+    news.emit('pause');
+    return new Promise(() => {});
+  });
+  const waiting = model.wait({ minutes: 1 });
+  await once(news, 'pause');
+  model.start();
+  await waiting;
+  await model.stop();
 });
 
 test('a handler for SQLite must not be async', async (t) => {
