@@ -66,15 +66,19 @@ export class SierraDBEventStore implements EventStore<SierraDBReadEventMetadata>
     const end = Math.min(Number(read?.to ?? Infinity), first + Number(read?.maxCount ?? Infinity));
     const events: SierraDBReadEvent<P>[] = [];
     // The name is exact, even if it looks like a pattern.
-    for await (const e of this.db.read(streamName, first, streamName.endsWith('*') ? { strict: false } : {})) {
-      if (e.version >= end) break;
-      events.push(toReadEvent<P>(e));
-    }
-    const currentStreamVersion = events.at(-1)?.metadata.streamPosition ?? BigInt(await this.versionWithoutEvents(streamName, first, end));
+    const reading = this.db.read(streamName, first, streamName.endsWith('*') ? { strict: false } : {});
+    let step = await reading.next();
+    for (; !step.done && step.value.version < end; step = await reading.next()) events.push(toReadEvent<P>(step.value));
+    const firstVersion = step.done ? (step.value as number) : undefined;
+    const currentStreamVersion = events.at(-1)?.metadata.streamPosition ??
+      BigInt(await this.versionWithoutEvents(streamName, first, end, firstVersion));
     assertExpectedVersionMatchesCurrent(currentStreamVersion, read?.expectedStreamVersion, 0n);
+    const versioning = read?.schema?.versioning;
     // An upcaster would fail on the empty data of the events that a deletion leaves.
-    const upcast = (e: SierraDBReadEvent<P>) => upcastRecordedMessages<E, P, SierraDBReadEventMetadata>([e], isDeletion(e) ? undefined : read?.schema?.versioning);
-    return { currentStreamVersion, streamExists: currentStreamVersion > 0n, events: events.flatMap(upcast) };
+    const upcast = (e: SierraDBReadEvent<P>) =>
+      upcastRecordedMessages<E, P, SierraDBReadEventMetadata>([e], isDeletion(e) ? undefined : versioning);
+    const present = versioning ? events.flatMap(upcast) : (events as unknown as SierraDBReadEvent<E>[]);
+    return { currentStreamVersion, streamExists: currentStreamVersion > 0n, events: present };
   }
 
   async aggregateStream<State, E extends Event, P extends Event = E>(
@@ -113,10 +117,10 @@ export class SierraDBEventStore implements EventStore<SierraDBReadEventMetadata>
     const { versions, position } = await this.db.commit(sent).catch((e: Error & { code?: string; current?: number }) => {
       throw e.code === 'WRONGVER' ? new ExpectedVersionConflictError(BigInt((e.current ?? -1) + 1), expected) : e;
     });
-    await tryPublishMessagesAfterCommit<EventStore<SierraDBReadEventMetadata>>(
-      events.map((e, i) => recorded<Event>(e, streamName, sent[i]!.id, versions[i]!)),
-      this.options.hooks,
-    );
+    if (this.options.hooks) {
+      const stored = events.map((e, i) => recorded<Event>(e, streamName, sent[i]!.id, versions[i]!));
+      await tryPublishMessagesAfterCommit<EventStore<SierraDBReadEventMetadata>>(stored, this.options.hooks);
+    }
     return { nextExpectedStreamVersion: BigInt(versions.at(-1)! + 1), createdNewStream: versions[0] === 0, position };
   }
 
@@ -134,8 +138,10 @@ export class SierraDBEventStore implements EventStore<SierraDBReadEventMetadata>
   }
 
   /** Who reads from behind the last event, as after a snapshot, or finds all events trimmed, still has to append at the right version. */
-  private async versionWithoutEvents(streamName: string, first: number, end: number): Promise<number> {
-    const trimmed = Math.min(end, await this.db.firstVersion(streamName));
+  private async versionWithoutEvents(
+    streamName: string, first: number, end: number, firstVersion: number | undefined,
+  ): Promise<number> {
+    const trimmed = Math.min(end, firstVersion ?? (await this.db.firstVersion(streamName)));
     return first <= trimmed ? trimmed : Math.min(first, await this.length(streamName));
   }
 
@@ -185,23 +191,34 @@ function expectedOf(version: ExpectedStreamVersion): Expected {
  */
 function written(value: unknown): unknown {
   if (typeof value === 'bigint') return String(value);
-  if (typeof value === 'number') return /^-?\d{16,}$/.test(String(value)) ? BigInt(String(value)) : value;
+  if (typeof value === 'number') return isLong(value) ? BigInt(String(value)) : value;
+  if (typeof value !== 'object') return value;
   if (Array.isArray(value)) return value.map(written);
   const hasFields = Object.prototype.toString.call(value) === '[object Object]';
   if (!hasFields || typeof (value as { toJSON?: unknown }).toJSON === 'function') return value;
-  const fields = Object.entries(value as object).map(([key, part]) => [key, written(part)]);
-  return Object.setPrototypeOf(Object.fromEntries(fields), Object.getPrototypeOf(value) as object | null);
+  const fields: Record<string, unknown> = { ...value };
+  for (const key of Object.keys(fields)) fields[key] = written(fields[key]);
+  const type = Object.getPrototypeOf(value) as object | null;
+  return type === Object.prototype ? fields : Object.setPrototypeOf(fields, type);
 }
 
-/** `value` is what the client has made of the bytes. Its bigints stay only if a number can't hold their digits. */
-const parsed = (bytes: Buffer, value: unknown): unknown =>
-  (value === undefined || Buffer.isBuffer(value) || losesDigits(value) ? value : JSON.parse(bytes.toString()));
+const isLong = (value: number): boolean => Math.abs(value) >= 1e15 && /^-?\d+$/.test(String(value));
 
-function losesDigits(value: unknown): boolean {
-  const parts = [value];
-  for (const part of parts) {
-    if (typeof part === 'bigint' && String(Number(part)) !== String(part)) return true;
-    if (typeof part === 'object' && part !== null) Object.values(part).forEach((inner) => parts.push(inner));
+/** `value` is what the client has made of the bytes. Its bigints stay only if a number can't hold their digits. */
+function parsed(bytes: Buffer, value: unknown): unknown {
+  const bigints = Buffer.isBuffer(value) ? [] : bigintsIn(value);
+  const fitsNumbers = bigints.length > 0 && bigints.every((n) => String(Number(n)) === String(n));
+  return fitsNumbers ? JSON.parse(bytes.toString()) : value;
+}
+
+function bigintsIn(value: unknown): bigint[] {
+  const bigints: bigint[] = [];
+  const holders = [[value] as object];
+  for (const holder of holders) {
+    for (const part of Object.values(holder)) {
+      if (typeof part === 'bigint') bigints.push(part);
+      else if (typeof part === 'object' && part !== null) holders.push(part);
+    }
   }
-  return false;
+  return bigints;
 }

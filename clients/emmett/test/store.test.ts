@@ -131,6 +131,12 @@ test('a trimmed stream keeps its version', async () => {
   assert.equal((await store.appendToStream('trimmed', added(8), { expectedStreamVersion: 3n })).nextExpectedStreamVersion, 4n);
 });
 
+test('a new stream is read with one request', async (t) => {
+  const firstVersion = t.mock.method(db, 'firstVersion');
+  assert.equal((await store.aggregateStream('new', sum)).currentStreamVersion, 0n);
+  assert.equal(firstVersion.mock.callCount(), 0);
+});
+
 test('a state that lacks trimmed or erased events is refused', async () => {
   await store.appendToStream('shortened', added(1, 2, 4));
   for (const before of [2, 3]) {

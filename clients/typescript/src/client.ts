@@ -200,7 +200,10 @@ export class SierraDB<E extends Events = Events> {
     return this.#writer.inSpan('decide', key, () => decide(this.#writer, key, query, decider, options));
   }
 
-  /** The events of a stream, from a version on, or back from it. */
+  /**
+   * The events of a stream, from a version on, or back from it. A loop that reaches the end of the stream returns the
+   * stream's `firstVersion`.
+   */
   async *read(stream: string, start?: number, options: Reading = {}): AsyncGenerator<Event<E>> {
     checkOptions('read', options, ['backwards', 'stop', 'limit', 'partitionKey', 'strict']);
     checkStream(this.#mistakes, stream, options);
@@ -221,7 +224,7 @@ export class SierraDB<E extends Events = Events> {
       const reply = await this.#shared.read<Scanned>(words, source);
       return { ...reply, events: reply.events.map(undecoded) };
     };
-    for (let more = true; more && left !== 0; count = Math.min(10 * count, page)) {
+    for (; left !== 0; count = Math.min(10 * count, page)) {
       const reply = await scan(at, Math.min(count, left));
       for (const e of reply.events) {
         if (backwards ? e.version <= stop : e.version >= stop) return;
@@ -229,7 +232,7 @@ export class SierraDB<E extends Events = Events> {
         at = e.version + (backwards ? -1 : 1);
         yield decoded(e);
       }
-      more = reply.has_more;
+      if (!reply.has_more) return reply.first_version ?? 0;
     }
   }
 
