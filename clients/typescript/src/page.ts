@@ -76,6 +76,11 @@ class LazyEvent {
   }
 }
 
+/** A text that was read, and the place of its bytes. */
+type Text = { text: string; start: number; length: number };
+
+const noText = (): Text => ({ text: '', start: 0, length: 0 });
+
 /** Reads texts that each end with a zero byte. Parts of one string would keep all of it alive, so each is decoded alone. */
 class Texts {
   readonly #bytes: Buffer;
@@ -93,10 +98,25 @@ class Texts {
     return bytes.toString('utf8', start, end);
   }
 
-  /** The next text, which is a UUID or empty. */
+  /** `next` for a text that is often the same as the last one of its kind. To compare is quicker than to decode. */
+  repeated(last: Text): string {
+    const [bytes, start] = [this.#bytes, this.#at];
+    let length = 0;
+    while (length < last.length && bytes[start + length] === bytes[last.start + length]) length++;
+    if (length === last.length && bytes[start + length] === 0) {
+      this.#at += length + 1;
+      return last.text;
+    }
+    last.text = this.next();
+    last.start = start;
+    last.length = this.#at - 1 - start;
+    return last.text;
+  }
+
+  /** The next text, which is a UUID. */
   uuid(): string {
     const start = this.#at;
-    const end = this.#bytes[start] ? start + 36 : start;
+    const end = start + 36;
     this.#at = end + 1;
     return this.#bytes.toString('latin1', start, end);
   }
@@ -113,6 +133,20 @@ class Texts {
 const noBytes = Buffer.alloc(0);
 const commitTimeAt = 36; // in the head of an event; that of a server of 0.11 ends there
 const dueSize = 12; // bytes of an event's index in its page, and of its due time
+const copySize = 4000; // bytes; the pool of Node.js lets small Buffers share about twice as much
+
+/** Gives copies of ascending ranges. Small neighbours share one, because each copy is a call into native code. */
+function copierOf(data: Buffer): (start: number, end: number) => Buffer {
+  let copy: Buffer = noBytes;
+  let offset = 0;
+  return (start, end) => {
+    if (end > offset + copy.length) {
+      copy = Buffer.from(data.subarray(start, Math.max(end, start + copySize)));
+      offset = start;
+    }
+    return copy.subarray(start - offset, end - offset);
+  };
+}
 
 /**
  * The events of a reply. Their bytes are parts of one Buffer. With `copies` they are not, so a program that keeps an event does
@@ -123,7 +157,8 @@ export function eventsOf(page: Reply, copies = false): Undecoded[] {
   const [texts, tags, positions] = [new Texts(page.texts), new Texts(page.tags), page.positions && new Texts(page.positions)];
   const view = new DataView(heads.buffer, heads.byteOffset, heads.length);
   const uint64 = (at: number) => view.getUint32(at, true) + view.getUint32(at + 4, true) * 2 ** 32;
-  const bytes = (start: number, end: number) => (copies ? Buffer.from(data.subarray(start, end)) : data.subarray(start, end));
+  const bytes = copies ? copierOf(data) : (start: number, end: number) => data.subarray(start, end);
+  const [key, transaction, stream, name] = [noText(), noText(), noText(), noText()];
   const events: Undecoded[] = [];
   for (let head = 0, end = 0; head < heads.length; head += head_size) {
     const metadata = end;
@@ -134,10 +169,10 @@ export function eventsOf(page: Reply, copies = false): Undecoded[] {
     const id = texts.uuid();
     events.push({
       id,
-      key: texts.uuid(),
-      transaction: texts.uuid() || id,
-      stream: texts.next(),
-      name: texts.next(),
+      key: texts.repeated(key),
+      transaction: texts.repeated(transaction) || id,
+      stream: texts.repeated(stream),
+      name: texts.repeated(name),
       sequence: uint64(head),
       version: uint64(head + 8),
       time: new Date(uint64(head + 16)),
