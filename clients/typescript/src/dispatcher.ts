@@ -28,7 +28,7 @@ export type Plan = {
   maxLease: number;
   signal: AbortSignal | undefined;
   untilEnd: boolean | undefined;
-  attempt: (event: Dealt, lease: AbortSignal) => Promise<Outcome>;
+  attempt: (event: Dealt, lease: () => AbortSignal) => Promise<Outcome>;
 };
 
 const wait = 1000; // milliseconds that a read waits for events, before `signal` is looked at again

@@ -314,10 +314,19 @@ export async function unpark(ask: Ask, subcommand: string, group: string, receip
 
 const jobOf = <E extends Events>(e: Dealt): Job<E> => Object.assign(event<E>(e), { tries: e.tries });
 
-export function leasedOf<E extends Events>(e: Dealt, signal: AbortSignal): Leased<E> {
+const signalOfJob = Symbol('signal');
+
+// The signal is not enumerable, so that the job can be copied and stored. Jobs share the getter, and so their shape.
+const signalField = {
+  get(this: { [signalOfJob]: () => AbortSignal }): AbortSignal {
+    return this[signalOfJob]();
+  },
+};
+
+export function leasedOf<E extends Events>(e: Dealt, signal: () => AbortSignal): Leased<E> {
   const run = e.run?.toString();
   const idempotencyKey = run === undefined ? e.event_id : idFrom(e.event_id, `run ${run}`);
   const job = Object.assign(jobOf<E>(e), { idempotencyKey }, run !== undefined && { run });
-  // The signal is not enumerable, so that the job can be copied and stored.
-  return Object.defineProperty(job, 'signal', { value: signal }) as Leased<E>;
+  Object.defineProperty(job, signalOfJob, { value: signal });
+  return Object.defineProperty(job, 'signal', signalField) as Leased<E>;
 }

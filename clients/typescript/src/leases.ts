@@ -25,18 +25,30 @@ export class Held {
   began: number | undefined;
   #lease: AbortController | undefined;
   #expiry: NodeJS.Timeout | undefined;
+  #timeout = 0;
+  #isWatched = false; // the handler has the signal
 
   constructor(readonly event: Dealt, readonly reply: Reply) {
     this.renewed = reply.received;
     this.stream = event.partition_key + event.stream_id.toString('latin1');
   }
 
-  /** Notes that the handler gets the job, and returns the signal of its lease. */
-  begin(timeout: number): AbortSignal {
+  /**
+   * Notes that the handler gets the job. The result gives the signal of its lease. Few handlers ask for that, and it
+   * would cost more than the rest of a quick job.
+   */
+  begin(timeout: number): () => AbortSignal {
+    const lease = new AbortController();
     this.began = performance.now();
-    this.#lease = new AbortController();
-    this.watch(timeout);
-    return this.#lease.signal;
+    this.#lease = lease;
+    this.#timeout = timeout;
+    return () => {
+      if (!this.#isWatched) {
+        this.#isWatched = true;
+        this.watch(this.#timeout);
+      }
+      return lease.signal;
+    };
   }
 
   /** Notes that the handler has returned, and returns the milliseconds that it has taken. */
@@ -51,7 +63,8 @@ export class Held {
   /** Tells the handler if its lease has ended, and else looks again when it will have: a renewal may wait longer. */
   watch(timeout: number): void {
     clearTimeout(this.#expiry);
-    if (!this.#lease) return;
+    this.#timeout = timeout;
+    if (!this.#lease || !this.#isWatched) return;
     const left = this.renewed + timeout - performance.now();
     if (left <= 0) this.lose();
     else this.#expiry = setTimeout(() => this.watch(timeout), Math.min(left, 2 ** 31 - 1)).unref();

@@ -48,7 +48,7 @@ export class WrongResult extends TypeError {}
 /** Throws an error that a handler has returned, and refuses a result that looks as if the worker would act on it. */
 export function checkResult(result: unknown, call: Strictness): void {
   if (result instanceof Error) throw result;
-  if (!isStrict(call)) return;
+  if (!isStrict(call) || result === undefined) return;
   const wrong = (text: string) => asOwn(new WrongResult(`${text}. If that is meant, give work { strict: false }`));
   if (result === false) throw wrong('the handler has returned false: throw an error to fail, or else return nothing');
   if ([result].flat().some(looksLikeNewEvent)) {

@@ -73,7 +73,7 @@ export async function work<E extends Events>(client: Client, group: string, hand
     console.error(`${described(job)} of the group ${group} has failed in try ${job.tries}: ${text}`);
   });
   const shared = { ...client, group, strict: how.strict };
-  const attempt = async (e: Dealt, lease: AbortSignal): Promise<Outcome> => {
+  const attempt = async (e: Dealt, lease: () => AbortSignal): Promise<Outcome> => {
     const job = leasedOf<E>(e, lease);
     try {
       await runHandler(shared, idsOf, job, () => handle(job));
