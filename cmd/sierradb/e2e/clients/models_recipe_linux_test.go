@@ -151,7 +151,7 @@ func (r *recipeRun) changeTypes(p *modelProgram) {
 	}
 }
 
-// TestReadModels_Recipe compares the recipe with a statement for each event, by turns and after a first round.
+// TestReadModels_Recipe compares queued and batched with a round trip for each event, by turns and after a first round.
 func TestReadModels_Recipe(t *testing.T) {
 	if *rebuildEvents == 0 {
 		t.Skip("this measurement needs -rebuild 20000 -rebuild-rounds 5")
@@ -160,18 +160,23 @@ func TestReadModels_Recipe(t *testing.T) {
 	isForShortRuns := func(flag string) bool { return strings.HasPrefix(flag, "-XX:TieredStopAtLevel") }
 	programs["java_jdbc"] = slices.DeleteFunc(programs["java_jdbc"], isForShortRuns)
 	for _, driver := range recipeDrivers {
-		p := programs.start(t, driver)
-		p.must(t, modelRequest{Do: "connect", Address: r.address})
-		var each, batched, ratios []float64
-		for range 1 + *rebuildRounds {
-			slow, fast := r.rebuild(p, "orders_each").Seconds(), r.rebuild(p, "orders").Seconds()
-			each = append(each, float64(*rebuildEvents)/slow)
-			batched = append(batched, float64(*rebuildEvents)/fast)
-			ratios = append(ratios, slow/fast)
-		}
-		p.Kill()
-		median := func(rounds []float64) float64 { return slices.Sorted(slices.Values(rounds[1:]))[*rebuildRounds/2] }
-		t.Logf("%s: the recipe is %.1f times as fast (%.1f to %.1f), with %.0f events a second in place of %.0f",
-			driver, median(ratios), slices.Min(ratios[1:]), slices.Max(ratios[1:]), median(batched), median(each))
+		t.Run(driver, func(t *testing.T) {
+			ofDriver := *r
+			ofDriver.T = t
+			ofDriver.compareHandlers(programs.start(t, driver))
+		})
 	}
+}
+
+func (r *recipeRun) compareHandlers(p *modelProgram) {
+	p.must(r.T, modelRequest{Do: "connect", Address: r.address})
+	rates := map[string][]float64{}
+	for range 1 + *rebuildRounds {
+		for _, handler := range []string{"orders_each", "simple", "orders"} {
+			rates[handler] = append(rates[handler], float64(*rebuildEvents)/r.rebuild(p, handler).Seconds())
+		}
+	}
+	median := func(handler string) float64 { return slices.Sorted(slices.Values(rates[handler][1:]))[*rebuildRounds/2] }
+	r.Logf("events a second: %.0f with a round trip for each, %.0f with queued, %.0f with batched",
+		median("orders_each"), median("simple"), median("orders"))
 }
