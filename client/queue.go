@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"time"
 
 	"sierradb/client/internal/sqlvalue"
 )
@@ -14,7 +15,12 @@ type Queue[Tx any] struct {
 	send       func([]sqlStatement) error // nil once the batch has ended
 	statements []sqlStatement
 	err        error // of the first statement that has failed
+	sentAt     time.Time
+	pauseMax   time.Duration // between two sends
 }
+
+// sendsPerIdleTimeout keeps slow handlers from leaving the transaction idle for so long that PostgreSQL ends it.
+const sendsPerIdleTimeout = 4
 
 type sqlStatement struct {
 	text   string
@@ -29,11 +35,22 @@ func Queued[Tx any](p Projection[*Queue[Tx]]) Projection[Tx] {
 		panic(invalidArg("Queued takes a result of NewProjection"))
 	}
 	begin := func(ctx context.Context, tx Tx, _ []Event) (*Queue[Tx], error) {
-		send, isOfRunner := ctx.Value(sqlSendKey{}).(sqlSend)
+		batch, isOfRunner := ctx.Value(runningBatchKey{}).(runningBatch)
 		if !isOfRunner {
 			return nil, invalidArg("a result of Queued runs only in a read model: give it to NewReadModel")
 		}
-		return &Queue[Tx]{tx: tx, send: func(statements []sqlStatement) error { return send(ctx, statements) }}, nil
+		send := func(statements []sqlStatement) error { return batch.send(ctx, statements) }
+		return &Queue[Tx]{tx: tx, send: send, sentAt: time.Now(), pauseMax: batch.idleTimeout / sendsPerIdleTimeout}, nil
+	}
+	apply := p.Apply
+	p.Apply = func(ctx context.Context, q *Queue[Tx], e Event) error {
+		if time.Since(q.sentAt) >= q.pauseMax {
+			q.flush()
+		}
+		if q.err != nil {
+			return q.err
+		}
+		return apply(ctx, q, e)
 	}
 	end := func(_ context.Context, _ Tx, q *Queue[Tx], _ []Event) error {
 		q.flush()
@@ -43,8 +60,13 @@ func Queued[Tx any](p Projection[*Queue[Tx]]) Projection[Tx] {
 	return Batched(p, begin, end)
 }
 
-// sqlSendKey marks the sqlSend of the transaction in the context of a batch.
-type sqlSendKey struct{}
+// A runningBatch is what a queue needs of the runner. It comes in the context, under runningBatchKey.
+type runningBatch struct {
+	send        sqlSend
+	idleTimeout time.Duration
+}
+
+type runningBatchKey struct{}
 
 var errQueueEnded = withCause(
 	errors.New("a handler has kept the queue of an earlier batch: use the one that it gets"), nil)
@@ -66,7 +88,7 @@ func (q *Queue[Tx]) Queue(statement string, values ...any) {
 }
 
 // Connection sends what is queued, and returns the transaction, whose queries then see all earlier statements. Call it
-// again for each query, and close the rows of one before you queue more. If a queued statement has failed, the batch
+// again for each query, because a transaction that you keep sends nothing. If a queued statement has failed, the batch
 // fails even if the handler ignores the error.
 func (q *Queue[Tx]) Connection() (tx Tx, _ error) {
 	if q.send == nil {
@@ -84,6 +106,7 @@ func (q *Queue[Tx]) flush() {
 	q.statements = nil
 	if q.err == nil && len(statements) > 0 {
 		q.err = withoutPanic(func() error { return q.send(statements) })
+		q.sentAt = time.Now()
 	}
 }
 

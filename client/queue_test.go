@@ -9,6 +9,7 @@ import (
 	"math/big"
 	"slices"
 	"testing"
+	"time"
 
 	"sierradb/client"
 )
@@ -118,6 +119,20 @@ func TestQueued_SendsBatchesInOrder(t *testing.T) {
 		}).CatchUp(t.Context()))
 		if got := fmt.Sprint(t.tables.Rows(), d.batches); got != "[0 1 2 3 4 5 6 7] [3 2 2]" {
 			t.Errorf("the rows and the sizes of the batches are %s", got)
+		}
+	})
+}
+
+func TestQueued_SlowHandlersLeaveNoTransactionIdle(t *testing.T) {
+	testModel(t, func(t *modelTest) {
+		d := t.withBatches()
+		t.append("a", "Paid", 11)
+		t.ok(t.defineQueued(func(q sqlQueue, version uint64) error {
+			<-time.After(time.Second)
+			return queueRow(q, version)
+		}).CatchUp(t.Context()))
+		if want := []int{3, 3, 3, 2}; !slices.Equal(d.batches, want) {
+			t.Errorf("the batches have the sizes %v, want %v", d.batches, want)
 		}
 	})
 }

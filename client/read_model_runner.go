@@ -185,8 +185,9 @@ func (r *modelRunner) try(ctx context.Context, events []Event, to string) (last 
 		}
 	}
 	won, err := r.checkpoint.swap(ctx, r.at.stored, to, func(ctx context.Context, tx sqlTransaction) error {
+		batch := context.WithValue(ctx, runningBatchKey{}, runningBatch{tx.send, r.checkpoint.idleTimeout})
 		return writes.watch(ctx, tx, watched, func() (err error) {
-			last, err = r.apply(context.WithValue(ctx, sqlSendKey{}, tx.send), r.c, tx.handle, events)
+			last, err = r.apply(batch, r.c, tx.handle, events)
 			return err
 		})
 	})
