@@ -25,13 +25,13 @@ func ExampleNewReadModel() {
 		log.Fatal(err)
 	}
 	cases := client.NewProjection([]string{"bus-"},
-		client.On(SeatTaken, func(ctx context.Context, tx *sql.Tx, e client.Typed[Seat]) error {
-			_, err := tx.ExecContext(ctx, "INSERT INTO sales VALUES ($1, $2)", e.Stream, e.Data.Row)
-			return err
+		client.On(SeatTaken, func(_ context.Context, q *client.Queue[*sql.Tx], e client.Typed[Seat]) error {
+			q.Queue("INSERT INTO sales VALUES ($1, $2)", e.Stream, e.Data.Row)
+			return nil
 		}),
-		client.Ignore[*sql.Tx](client.Forgotten), // or delete the stream's rows
+		client.Ignore[*client.Queue[*sql.Tx]](client.Forgotten), // or delete the stream's rows
 	)
-	sales, err := client.NewReadModel(db, "sales", client.SQL(pool), cases)
+	sales, err := client.NewReadModel(db, "sales", client.SQL(pool), client.Queued(cases))
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -11,7 +11,7 @@ import (
 	"sierradb/cmd/sierradb/e2e"
 )
 
-// recipeDrivers are those of the recipe for one row for each stream, which docs/guides/read-models.md prints.
+// recipeDrivers are those of the example programs with the read model of docs/guides/read-models.md.
 var recipeDrivers = []string{"go_sql", "python_psycopg", "typescript_pg", "java_jdbc"}
 
 // A recipeRun has a store with orders, and a database for their table.
