@@ -15,7 +15,7 @@ import (
 type clusterPage struct {
 	showsAll bool // also the healthy buckets
 
-	Self                                 int
+	Verdict                              verdict
 	Factor                               int
 	Settled                              bool
 	Waiting                              []string
@@ -25,14 +25,12 @@ type clusterPage struct {
 	Nodes                                []nodeRow
 	Buckets                              []bucketRow
 	Healthy                              int // buckets that are not listed, because they have no problem
-	Up, Led                              int // nodes that are up, and buckets with a leader
+	Up                                   int // nodes
 	BucketCount, MoveCount, WaitingCount int
 	AtZoneRisk                           int // buckets that the loss of one zone would stop, in a cluster with several
 	IsAdmin                              bool
 
-	Busiest      []busyClient
-	BusiestCount int
-	NoBusiest    string // why those are not known
+	busiestClients
 }
 
 // A nodeRow is a node with the sum of its replicas.
@@ -78,12 +76,19 @@ func parseCluster(q *query) page { return &clusterPage{showsAll: q.oneOf("bucket
 
 func (p *clusterPage) Title() string { return "Cluster" }
 
+// rest is shorter than that of the overview, because counting the work of the clients takes a second.
+func (p *clusterPage) rest() time.Duration { return glanceRest / 2 }
+
 func (p *clusterPage) load(ctx context.Context, v *visit) error {
 	c, err := v.db.Cluster(ctx)
 	if err != nil {
 		return err
 	}
-	*p = clusterPage{showsAll: p.showsAll}
+	g, err := glanceAt(ctx, v)
+	if err != nil {
+		return err
+	}
+	*p = clusterPage{showsAll: p.showsAll, busiestClients: p.busiestClients, Verdict: verdictOf(&g)}
 	p.rank(c)
 	ctx, cancel := context.WithTimeout(ctx, turnTime)
 	defer cancel()
@@ -131,7 +136,6 @@ func (p *clusterPage) rank(c client.Cluster) {
 	})
 	severalZones := hasSeveralZones(c.Nodes)
 	for _, b := range c.Buckets {
-		p.Led += oneIf(b.Leader >= 0)
 		p.AtZoneRisk += oneIf(severalZones && b.ZoneAtRisk != "")
 		if b.Move != nil {
 			p.Moves = append(p.Moves, b)
@@ -160,7 +164,6 @@ func (p *clusterPage) rank(c client.Cluster) {
 		}
 		p.Buckets = append(p.Buckets, row)
 	}
-	p.Self = c.Node
 	p.BucketCount = len(c.Buckets)
 	p.Healthy = len(c.Buckets) - len(shown)
 	p.MoveCount, p.WaitingCount = len(p.Moves), len(c.Waiting)

@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"time"
 
 	"sierradb/client"
 )
@@ -12,9 +13,21 @@ type busyClient struct {
 	Node, Connections, Work, Appended, Read int
 }
 
-// loadBusiest fills in the busiest clients of all nodes, or why they are not known.
-func (p *clusterPage) loadBusiest(ctx context.Context, v *visit) {
+// busiestClients are those of all nodes.
+type busiestClients struct {
+	Busiest      []busyClient
+	BusiestCount int
+	NoBusiest    string // why those are not known
+	readAt       time.Time
+}
+
+// loadBusiest reads the list unless it is recent, since each node asks all its connections for it.
+func (p *busiestClients) loadBusiest(ctx context.Context, v *visit) {
+	if time.Since(p.readAt) < readersRest {
+		return
+	}
 	reply, err := v.db.Do(ctx, "ECLUSTER", "CLIENTS")
+	*p = busiestClients{readAt: time.Now()}
 	if err != nil {
 		p.NoBusiest = err.Error()
 		return

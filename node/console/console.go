@@ -4,10 +4,8 @@
 package console
 
 import (
-	"cmp"
 	"context"
 	"embed"
-	"errors"
 	"net"
 	"net/http"
 	"slices"
@@ -51,8 +49,8 @@ type endpoint struct {
 	lives chan struct{} // the places of live pages; nil: this one never changes
 }
 
-// New returns the handler of all pages. users returns those that the node has now. Headers that restrict the browser
-// are left to its caller.
+// New returns the handler of all pages. users returns those that the node has now. Its caller checks passwords, serves
+// [Public], and sets the headers that restrict the browser.
 func New(dial Dial, users func() *access.Users) http.Handler {
 	turns, lives := make(chan struct{}, turnsMax), make(chan struct{}, livesMax)
 	mux := http.NewServeMux()
@@ -78,18 +76,9 @@ func New(dial Dial, users func() *access.Users) http.Handler {
 	mux.Handle("GET /related", &endpoint{dial, users, "related", parseRelated, turns, nil})
 	mux.Handle("GET /groups", &endpoint{dial, users, "groups", parseGroups, turns, lives})
 	mux.Handle("GET /group", &endpoint{dial, users, "group", parseGroup, turns, lives})
-	mux.Handle("GET /static/{file}", http.FileServerFS(files))
-	mux.HandleFunc("GET /login", func(w http.ResponseWriter, r *http.Request) {
-		if userOf(r) == "" {
-			fail(w, r, errNoLogin)
-			return
-		}
-		w.Header().Set("Location", rootOf(r)) // http.Redirect would make it absolute
-		w.WriteHeader(http.StatusSeeOther)
-	})
-	mux.HandleFunc("GET /", func(w http.ResponseWriter, r *http.Request) {
-		fail(w, r, &failure{http.StatusNotFound, "There is no such page."})
-	})
+	mux.Handle("GET /download", &downloads{endpoint{dial: dial, users: users, turns: make(chan struct{}, turnsMax)}})
+	mux.HandleFunc("GET /login", serveLogin)
+	mux.HandleFunc("GET /", notFound)
 	return mux
 }
 
@@ -101,18 +90,13 @@ func (e *endpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func (e *endpoint) serve(w http.ResponseWriter, r *http.Request) error {
 	q := parseQuery(r.URL.RawQuery)
-	p := e.parse(q)
+	f := frameFor(r, e.name, e.parse(q))
+	f.Query = q
 	if q.err != nil {
-		return q.err
+		return f.keepForm(w, q.err)
 	}
-	_, password, _ := r.BasicAuth()
-	v := &visit{users: e.users, options: client.Options{
-		Addr: "local:0", Name: clientName, User: userOf(r), Password: password,
-		Connections: 1, Retry: client.Retry{For: time.Second},
-	}}
-	v.options.Dial = v.counting(e.dial)
+	v := e.visit(r)
 	defer v.disconnect()
-	f := frameFor(r, e.name, p)
 	f.Live = e.lives != nil
 	if f.Live && r.Header.Get("Accept") == eventStream {
 		e.follow(w, r, v, f)
@@ -120,23 +104,43 @@ func (e *endpoint) serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	html, err := e.render(r.Context(), v, f, "layout")
 	if err != nil {
-		return err
+		return f.keepForm(w, err)
 	}
 	v.disconnect() // before a slow browser can keep its buffers alive
 	respond(w, http.StatusOK, html)
 	return nil
 }
 
+// visit returns one with the login of a request.
+func (e *endpoint) visit(r *http.Request) *visit {
+	_, password, _ := r.BasicAuth()
+	v := &visit{users: e.users, options: client.Options{
+		Addr: "local:0", Name: clientName, User: userOf(r), Password: password,
+		Connections: 1, Retry: client.Retry{For: time.Second},
+	}}
+	v.options.Dial = v.counting(e.dial)
+	return v
+}
+
+// awaitTurn returns the function that ends the turn.
+func (e *endpoint) awaitTurn(ctx context.Context) (end func(), _ error) {
+	select {
+	case e.turns <- struct{}{}:
+		return func() { <-e.turns }, nil
+	case <-ctx.Done():
+		return nil, &failure{http.StatusServiceUnavailable, "The node is busy with other pages. Try again in a moment."}
+	}
+}
+
 // render loads a page in its turn, and returns a part of it.
 func (e *endpoint) render(ctx context.Context, v *visit, f frame, part string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, loadMax)
 	defer cancel()
-	select {
-	case e.turns <- struct{}{}:
-		defer func() { <-e.turns }()
-	case <-ctx.Done():
-		return nil, &failure{http.StatusServiceUnavailable, "The node is busy with other pages. Try again in a moment."}
+	endTurn, err := e.awaitTurn(ctx)
+	if err != nil {
+		return nil, err
 	}
+	defer endTurn()
 	if err := v.turn(ctx, func(ctx context.Context) error { return f.Page.load(ctx, v) }); err != nil {
 		return nil, err
 	}
@@ -145,14 +149,6 @@ func (e *endpoint) render(ctx context.Context, v *visit, f frame, part string) (
 
 func frameFor(r *http.Request, name string, p page) frame {
 	return frame{Name: name, User: userOf(r), Cluster: activity.From(r.Context()).Cluster, Root: rootOf(r), Page: p}
-}
-
-// userOf returns who has logged in, or "".
-func userOf(r *http.Request) string {
-	if name, _, given := r.BasicAuth(); given {
-		return cmp.Or(name, access.DefaultName)
-	}
-	return ""
 }
 
 // rootOf returns the way from a request's address to the first page. An escaped slash is no level to a browser.
@@ -167,56 +163,4 @@ func respond(w http.ResponseWriter, status int, html []byte) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(status)
 	w.Write(html)
-}
-
-// A failure is an error, and the page that tells of it.
-type failure struct {
-	Status int
-	Text   string
-}
-
-func (f *failure) Error() string                      { return f.Text }
-func (f *failure) Title() string                      { return http.StatusText(f.Status) }
-func (f *failure) load(context.Context, *visit) error { return nil }
-
-var errNoLogin = &failure{http.StatusUnauthorized, "Expected the name and the password of a user."}
-
-var statusOfCode = map[string]int{
-	"NOAUTH": http.StatusUnauthorized, "WRONGPASS": http.StatusUnauthorized,
-	"NOPERM": http.StatusForbidden, "DENIED": http.StatusForbidden,
-	"INVALIDARG": http.StatusBadRequest, "SYNTAX": http.StatusBadRequest, "READERR": http.StatusInternalServerError,
-}
-
-// codeOf returns the code of an error of the node, and "" for any other.
-func codeOf(err error) string {
-	if e, ok := errors.AsType[*client.Error](err); ok {
-		return e.Code
-	}
-	return ""
-}
-
-func failureOf(err error) *failure {
-	if f, ok := errors.AsType[*failure](err); ok {
-		return f
-	}
-	if errors.Is(err, context.DeadlineExceeded) {
-		return &failure{http.StatusServiceUnavailable, "The node did not answer in time. The Cluster page may say why."}
-	}
-	return &failure{cmp.Or(statusOfCode[codeOf(err)], http.StatusServiceUnavailable), err.Error()}
-}
-
-func fail(w http.ResponseWriter, r *http.Request, err error) {
-	f := failureOf(err)
-	if codeOf(err) == "NOPERM" && userOf(r) == "" {
-		f.Status = http.StatusUnauthorized
-	}
-	if f.Status == http.StatusUnauthorized {
-		w.Header().Set("WWW-Authenticate", `Basic realm="SierraDB", charset="UTF-8"`)
-	}
-	html, err := frameFor(r, "failure", f).execute("layout")
-	if err != nil {
-		http.Error(w, f.Text, f.Status)
-		return
-	}
-	respond(w, f.Status, html)
 }

@@ -49,7 +49,8 @@ func TestHostileDataStaysText(t *testing.T) {
 func TestMistakesAreNamed(t *testing.T) {
 	s := newSite(t, "")
 	for path, text := range map[string]string{
-		"/stream": "stream: expected", "/stream?stream=a&to=-1": "to: expected", "/event?id=7": "id: expected a UUID",
+		"/stream": "stream: expected", "/stream?stream=a&from=-1": "from: expected",
+		"/download?stream=a&version=0": "part: expected", "/event?id=7": "Event id: expected a UUID",
 		"/event?stream=a": "version: expected", "/event?stream=a&version=0&payload=xml": "one of json, text, hex",
 		"/?prefix=%zz": "percent-encoded", "/stream?stream=%ff": "UTF-8", "/?prefix=" + strings.Repeat("a", 256): "255",
 	} {
@@ -164,7 +165,7 @@ func TestSearchSaysWhatItLeftOutAndGoesOn(t *testing.T) {
 func TestPagesKeepLittleOfLargeEvents(t *testing.T) {
 	s := newSite(t, "")
 	s.append(client.NewEvent{Stream: "large", Name: "E", Payload: bytes.Repeat([]byte("<\x01"), 8<<20)})
-	if page := s.get("/event?stream=large&version=0", 200, "of 16,777,216"); len(page) > markupMax {
+	if page := s.get("/event?stream=large&version=0", 200, "of 16,777,216"); len(page) > 512<<10 {
 		t.Errorf("the page has %d bytes", len(page))
 	}
 	heap := func() int64 {
@@ -191,6 +192,10 @@ func TestData(t *testing.T) {
 	for _, c := range []struct{ payload, format, part string }{
 		{`{"n":12345678901234567890}`, "json", ">12345678901234567890<"},
 		{`"Zo\u00eb \\u00eb \u202e \u003c"`, "json", `Zoë \\u00eb \u202e \u003c`},
+		{`"\u5c71\u7530\u3000\u592a\u90ce \u0645\u200c\u062e"`, "json", `山田\u3000太郎 م\u200cخ`},
+		{`"\ud83d\ude00\ud83d\u00eb"`, "json", `😀\ud83dë`},
+		{"[" + strings.Repeat(`{"name":"Zo\u00eb"},`, 9000) + "1]", "json", "Zoë&#34;\n  },\n  1\n]"},
+		{strings.Repeat("[", depthMax) + strings.Repeat("1,", 100_000) + "1" + strings.Repeat("]", depthMax), "text", "1,1"},
 		{nested(depthMax), "json", "  []\n"},
 		{nested(depthMax + 1), "text", "[[]]"},
 		{`"\"` + nested(40) + `"`, "json", "[[]]"},

@@ -30,7 +30,7 @@ const (
 	consumerWell = iota
 	consumerHasMissed
 	consumerUnknown
-	consumerParks
+	consumerParks // or is paused
 	consumerMisses
 	consumerStuck
 )

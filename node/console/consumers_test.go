@@ -46,7 +46,8 @@ func TestConsumers_WorstFirstWithTheirEvents(t *testing.T) {
 			}
 		}
 	}
-	page := await(s, "consumers", "keeps reconnecting", "2 events", "It lacks", "First parked", "&lt;Poison&gt;",
+	page := await(s, "consumers", "keeps reconnecting", "2 events", "It lacks the transaction", "First parked",
+		"own log", "#transaction", "&lt;Poison&gt;",
 		"version=0", "!sales:probe", "not connected")
 	got := found(page, `<th scope="row">(?:<b>|<a [^>]*>)<bdi dir="ltr">([^<]*)`)
 	if want := []string{"<sales>", "billing", "a-quiet"}; !slices.Equal(got, want) {
@@ -69,12 +70,34 @@ func TestConsumers_AGroupThatIsBehindNamesItsEvent(t *testing.T) {
 	for i, filter := range [][]any{{"EVENTS", "Paid"}, {"EVENTS", "Paid", "OR", "TAG", "gift"}} {
 		s.do(append([]any{"EGROUP", "CREATE", i, "FROM", "0", "PREFIX", "order-"}, filter...)...)
 		g := groupOf(s.do("EGROUP", "STATE", i))
-		g.Behind = groupWaitMax
-		g.findFirst(t.Context(), v)
+		g.Behind, g.readAt = groupWaitMax, time.Now().Add(groupWaitMax)
+		check(t, v.turn(t.Context(), func(ctx context.Context) error {
+			g.findFirst(ctx, v)
+			return nil
+		}))
 		if g.first == nil || g.first.Version != 1 {
 			t.Errorf("with the filter %v, the group lacks %+v", filter, g.first)
 		}
+		list := consumerList{groups: groupStates{List: []group{g}}}
+		list.rank(client.Value{})
+		html, err := frame{Name: "consumers", Page: &consumersPage{Consumers: list}}.execute("content")
+		check(t, err)
+		if !strings.Contains(string(html), "It has no worker") {
+			t.Errorf("the page does not name the cause:\n%s", html)
+		}
 	}
+}
+
+func TestConsumers_ShowPausesAndHeldStreams(t *testing.T) {
+	s := newSite(t, "")
+	s.do("EGROUP", "CREATE", "billing", "FROM", "0")
+	s.do("EGROUP", "PAUSE", "billing")
+	s.get("/", 200, "name=billing", "paused until somebody resumes it", "!Nothing needs", "!caught up")
+	s.get("/groups", 200, ">paused<")
+	s.do("EGROUP", "RESUME", "billing")
+	s.append(client.NewEvent{Stream: "order-1", Name: "Placed"})
+	s.park("billing")
+	s.get("/", 200, "1 stream held", "!>paused<")
 }
 
 // visit returns one of the site's user.
@@ -121,7 +144,7 @@ func TestConsumers_NeverLookWellWithoutProof(t *testing.T) {
 	} {
 		l.rank(client.Value{})
 		l.noteLacks()
-		overview := &overviewPage{Verdict: health.Verdict{Grade: health.Healthy}, Consumers: l}
+		overview := &overviewPage{Verdict: verdict{Verdict: health.Verdict{Grade: health.Healthy}}, Consumers: l}
 		for name, p := range map[string]page{"overview": overview, "consumers": &consumersPage{Consumers: l}} {
 			html, err := frame{Name: name, Page: p}.execute("content")
 			check(t, err)

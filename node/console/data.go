@@ -13,18 +13,25 @@ import (
 )
 
 const (
-	jsonMax    = 64 << 10
-	depthMax   = 32 // indents grow with the square of the depth
-	markupMax  = 512 << 10
-	textMax    = 16 << 10
-	hexMax     = 4 << 10
-	previewMax = 160
+	jsonMax     = 1 << 20
+	depthMax    = 32 // indents grow with the square of the depth
+	indentedMax = 4 << 20
+	colouredMax = 64 << 10 // of indented JSON
+	previewMax  = 160
+)
+
+// So many bytes of each format are on one page.
+const (
+	jsonPart = 512 << 10
+	textPart = 16 << 10
+	hexPart  = 4 << 10
 )
 
 // data is the payload or the metadata of an event, or as much of it as fits on a page.
 type data struct {
 	Name, Format   string
-	From, To, Size int
+	Size           int
+	From, To, End  int // in the bytes that are shown, which for JSON include its indents
 	HTML           template.HTML
 	Note           string
 	Previous, Next string
@@ -42,42 +49,54 @@ func (d data) Link(format string, from int) string {
 	return link(d.event, d.Name, format, d.Name+"-from", from) + "#" + d.Name
 }
 
+// Download links to all bytes as a file.
+func (d data) Download() string {
+	return link("download"+strings.TrimPrefix(d.event, "event"), "part", d.Name)
+}
+
 func (d *data) show(b []byte, event string) {
 	d.event = event
 	d.Size = len(b)
-	d.From = min(d.From, len(b))
-	if d.Format == "" || d.Format == "json" {
-		var ok bool
-		if d.HTML, ok = indent(b); ok {
-			d.Format = "json"
-			return
-		}
-		if json.Valid(b) {
-			d.Note = "This JSON is too long or too deep to be indented."
-		} else if d.Format == "json" {
-			d.Note = "This is not valid JSON."
-		}
-		d.Format = "text"
-		if !isText(b[:runeStart(b, textMax)]) {
-			d.Format = "hex"
-		}
-	}
-	step := textMax
-	if d.Format == "hex" {
-		step = hexMax
-	}
-	d.To = min(d.From+step, len(b))
-	if d.Format == "hex" {
+	b = d.chooseFormat(b)
+	step := map[string]int{"json": jsonPart, "text": textPart, "hex": hexPart}[d.Format]
+	d.End = len(b)
+	d.From = min(d.From, d.End)
+	d.To = min(d.From+step, d.End)
+	switch {
+	case d.Format == "hex":
 		d.HTML = dump(b[d.From:d.To], d.From)
-	} else {
+	case d.Format == "json" && d.From == 0 && d.End <= colouredMax:
+		d.HTML = colour(string(b))
+	default:
 		d.HTML = template.HTML(markup(string(b[runeStart(b, d.From):runeStart(b, d.To)]), "\n\t"))
 	}
 	if d.From > 0 {
 		d.Previous = d.Link(d.Format, max(0, d.From-step))
 	}
-	if d.To < len(b) {
+	if d.To < d.End {
 		d.Next = d.Link(d.Format, d.To)
 	}
+}
+
+// chooseFormat replaces a Format that is missing or does not fit, and returns the bytes to show.
+func (d *data) chooseFormat(b []byte) []byte {
+	if d.Format != "" && d.Format != "json" {
+		return b
+	}
+	if indented, ok := indent(b); ok {
+		d.Format = "json"
+		return indented
+	}
+	if json.Valid(b) {
+		d.Note = "This JSON is too long or too deep to be indented. You can download it."
+	} else if d.Format == "json" {
+		d.Note = "This is not valid JSON."
+	}
+	d.Format = "text"
+	if !isText(b[:runeStart(b, textPart)]) {
+		d.Format = "hex"
+	}
+	return b
 }
 
 // runeStart returns where b can be cut, at or shortly before i, without dividing a character.
@@ -109,8 +128,8 @@ func preview(b []byte) string {
 // jsonToken matches the names and values in valid JSON. Only punctuation and blanks are between them.
 var jsonToken = regexp.MustCompile(`"(?:[^"\\]|\\.)*":?|[-+.\w]+`)
 
-// escapes matches a run of \u in JSON, or another escape, whose second character begins none.
-var escapes = regexp.MustCompile(`(?:\\u[[:xdigit:]]{4})+|\\.`)
+// escapes matches the escape of one character in JSON, which may be a surrogate pair.
+var escapes = regexp.MustCompile(`\\u[dD][89abAB][[:xdigit:]]{2}\\u[dD][c-fC-F][[:xdigit:]]{2}|\\u[[:xdigit:]]{4}|\\.`)
 
 // unescape writes letters as themselves, since many encoders of JSON write all but ASCII as \u.
 func unescape(text string) string {
@@ -124,32 +143,38 @@ func unescape(text string) string {
 	})
 }
 
-// indent returns JSON with indents and colours, unless it is beyond the limits. Numbers and the order of names stay.
-func indent(b []byte) (_ template.HTML, ok bool) {
+// indent returns JSON with indents and legible letters, unless it is beyond the limits. Numbers and the order of names
+// stay.
+func indent(b []byte) (_ []byte, ok bool) {
 	if len(b) > jsonMax || !json.Valid(b) {
-		return "", false
+		return nil, false
 	}
-	depth := 0
+	depth, size := 0, len(b)
 	for _, c := range jsonToken.ReplaceAll(b, nil) {
 		depth += oneIf(c == '[' || c == '{') - oneIf(c == ']' || c == '}')
-		if depth > depthMax {
-			return "", false
+		size += oneIf(c > ' ') * (1 + 2*depth) // each sign may begin a line
+		if depth > depthMax || size > indentedMax {
+			return nil, false
 		}
 	}
 	var out bytes.Buffer
-	if json.Indent(&out, bytes.TrimSpace(b), "", "  ") != nil || out.Len() > markupMax {
-		return "", false
+	if json.Indent(&out, bytes.TrimSpace(b), "", "  ") != nil {
+		return nil, false
 	}
-	html := jsonToken.ReplaceAllStringFunc(out.String(), func(token string) string {
+	return []byte(unescape(out.String())), true
+}
+
+// colour returns valid JSON as HTML.
+func colour(indented string) template.HTML {
+	return template.HTML(jsonToken.ReplaceAllStringFunc(indented, func(token string) string {
 		class := "literal"
 		if strings.HasSuffix(token, ":") {
 			class = "name"
 		} else if token[0] == '"' {
 			class = "string"
 		}
-		return `<span class="` + class + `">` + markup(unescape(token), "") + "</span>"
-	})
-	return template.HTML(html), len(html) <= markupMax
+		return `<span class="` + class + `">` + markup(token, "") + "</span>"
+	}))
 }
 
 // dump is hex.Dump for bytes that begin at an offset.

@@ -69,7 +69,8 @@ func (a address) getOrEffect(ctx context.Context, v *visit) (client.Event, error
 		return effect, nil
 	}
 	if f := failureOf(err); f.Status == http.StatusNotFound {
-		f.Text += " If it is that of a request with named steps, search for it as a correlation id."
+		f.Text += " If it is that of a request with named steps, search for it as a correlation id. " +
+			"A transaction has no page of its own: open one of its events."
 	}
 	return e, err
 }
@@ -101,7 +102,7 @@ func (r *reference) UnmarshalText(text []byte) error {
 // causesMax is how far an eventPage follows causes. It also ends a circle of them.
 const causesMax = 5
 
-// eventPage shows one event, and what led to it.
+// eventPage shows one event, its transaction, what led to it, and what the groups have done with it.
 type eventPage struct {
 	address address
 	row
@@ -111,6 +112,8 @@ type eventPage struct {
 	Causes       []row  // the nearest first
 	NoCause      string // why Causes ends although there is a further id
 	Newer, Older string
+	Transaction  transaction
+	Jobs         eventJobs
 }
 
 func parseEvent(q *query) page {
@@ -153,7 +156,10 @@ func (p *eventPage) load(ctx context.Context, v *visit) error {
 		p.Older = p.Stream.EventLink(e.Version - 1)
 	}
 	p.NoCause = p.followCauses(ctx, v)
-	return nil
+	if err := p.Transaction.load(ctx, v, &e, p.row); err != nil {
+		return err
+	}
+	return p.Jobs.load(ctx, v, &e)
 }
 
 func (p *eventPage) followCauses(ctx context.Context, v *visit) (whyNoMore string) {

@@ -4,8 +4,6 @@ import (
 	"context"
 	"slices"
 	"time"
-
-	"sierradb/client"
 )
 
 const (
@@ -114,7 +112,8 @@ func (g group) IsMissing() bool { return g.Missed > 0 && time.Since(g.missedAt) 
 func (g group) mayHaveChanged() bool {
 	age := time.Since(g.readAt)
 	fallsBehind := g.Lag > 0 && g.Due == 0 && !g.IsBehind() && g.Behind+age >= groupWaitMax
-	return g.Pending > 0 || g.Due > 0 && age >= g.Due || fallsBehind
+	resumes := !g.PausedUntil.IsZero() && time.Now().After(g.PausedUntil)
+	return g.Pending > 0 || g.Due > 0 && age >= g.Due || fallsBehind || resumes
 }
 
 func (g group) condition() int {
@@ -125,7 +124,7 @@ func (g group) condition() int {
 		return consumerStuck
 	case g.IsMissing():
 		return consumerMisses
-	case g.Parked > 0:
+	case g.Parked > 0 || g.Paused:
 		return consumerParks
 	case g.Missed > 0:
 		return consumerHasMissed
@@ -136,46 +135,13 @@ func (g group) condition() int {
 // findFirst reads the event that holds a group up, or else its first parked event. The group's row is still of use
 // without it.
 func (g *group) findFirst(ctx context.Context, v *visit) {
-	if g.condition() != consumerStuck {
-		var parked groupList
-		if parked.read(ctx, v, "PARKED", g.Name, 1) == nil && len(parked.Rows) > 0 {
-			g.first = &parked.Rows[0].row
-		}
+	if g.condition() == consumerStuck {
+		_ = g.readWorkers(ctx, v)
+		g.first = g.findOldest(ctx, v)
 		return
 	}
-	if g.IsByDueTime { // its position says nothing of its next event
-		return
+	var parked groupList
+	if g.Parked > 0 && parked.read(ctx, v, "PARKED", g.Name, 1) == nil && len(parked.Rows) > 0 {
+		g.first = &parked.Rows[0].row
 	}
-	o := v.options
-	o.Name += ":probe" // or the node would take the console for a reader that is stuck at this event
-	probe, err := client.New(o)
-	if err != nil {
-		return
-	}
-	defer probe.Close()
-	words := []any{"EPREAD", "*", "FROM", g.position, "COUNT", 1}
-	for _, word := range g.filterWords() {
-		words = append(words, word)
-	}
-	reply, _ := probe.Do(ctx, words...)
-	for _, item := range field(reply, "events").Elems {
-		if e, err := listedEvent(item); err == nil {
-			v.count(&e)
-			g.first = new(rowOf(&e))
-		}
-	}
-}
-
-// filterWords returns the filter of a group as commands take it.
-func (g group) filterWords() (words []string) {
-	if g.Filter != nil {
-		return g.Filter
-	}
-	if g.Prefix != "" {
-		words = append(words, "PREFIX", g.Prefix)
-	}
-	if g.Events != nil {
-		words = append(append(words, "EVENTS"), g.Events...)
-	}
-	return words
 }

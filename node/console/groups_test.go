@@ -3,8 +3,11 @@ package console
 import (
 	"fmt"
 	"net/url"
+	"runtime"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"sierradb/client"
 )
@@ -16,11 +19,16 @@ func (s site) do(words ...any) client.Value {
 	return reply
 }
 
+// take leases the next event of a group, and returns its receipt.
+func (s site) take(group string) string {
+	s.t.Helper()
+	return textOf(field(s.do("EGREAD", group, "worker", "COUNT", 1, "BLOCK", 60000), "events").Elems[0], "receipt")
+}
+
 // park parks the next event of a group, with further words for EGFAIL.
 func (s site) park(group string, more ...any) {
 	s.t.Helper()
-	e := field(s.do("EGREAD", group, "worker", "COUNT", 1, "BLOCK", 60000), "events").Elems[0]
-	s.do(append([]any{"EGFAIL", group, field(e, "receipt").Text(), "PARK"}, more...)...)
+	s.do(append([]any{"EGFAIL", group, s.take(group), "PARK"}, more...)...)
 }
 
 func TestGroup(t *testing.T) {
@@ -71,7 +79,78 @@ func TestGroup_PausedAndHeld(t *testing.T) {
 	s.append(client.NewEvent{Stream: "order-1", Name: "Placed"})
 	s.park("g")
 	s.do("EGROUP", "PAUSE", "g")
-	s.get(path, 200, "is paused", "hold back 1 stream")
+	s.append(client.NewEvent{Stream: "order-1", Name: "Paid"})
+	s.get(path, 200, "until somebody resumes it", "EGROUP RESUME g", "hold back 1 stream", "It has 1 later event")
+	s.do("EGROUP", "RESUME", "g")
+	s.do("EGROUP", "PAUSE", "g", "UNTIL", time.Date(2200, 1, 2, 3, 4, 5, 0, time.UTC).UnixMilli())
+	s.get(path, 200, "paused until <time>2200-01-02 03:04:05")
+
+	s.do("EGROUP", "RESUME", "g")
+	s.do("EGROUP", "UPDATE", "g", "ONPARK", "OVERTAKE")
+	s.append(client.NewEvent{Stream: "order-2", Name: "Placed"})
+	s.park("g")
+	s.append(client.NewEvent{Stream: "order-2", Name: "Paid"})
+	holds := found(s.get(path, 200), `(?s)id="holds">(.*?)</p>`)[0]
+	if got := found(holds, `stream=([\w-]+)`); !slices.Equal(got, []string{"order-1"}) {
+		t.Errorf("the held streams are %v", got)
+	}
+}
+
+func TestGroup_OffersOnlyCommandsThatTheUserMaySend(t *testing.T) {
+	s := newSite(t, "desk # read=* inspect=*\nreader # read=*\n"+
+		"other # read=* groups=h inspect=g\nworker # read=* groups=g")
+	s.do("EGROUP", "CREATE", "g", "FROM", "0")
+	for i := range 2 {
+		s.append(client.NewEvent{Stream: fmt.Sprint("order-", i), Name: "Placed"})
+		s.park("g", "REASON", "Traceback:\r\n  line 7\nKeyError")
+	}
+	for i := range 2 {
+		s.append(client.NewEvent{Stream: fmt.Sprint("cart-", i), Name: "Filled"})
+		s.do("EGFAIL", "g", s.take("g"), "DELAY", 3600000)
+	}
+	s.do("EGROUP", "PAUSE", "g")
+	s.as("worker").get("/group?name=g", 200, "--user worker --askpass EGROUP REPLAY g ALL", "EGROUP DISCARD g ALL",
+		"EGROUP RETRY g ALL", "EGROUP RESUME g", "Traceback:\n  line 7\nKeyError")
+	for _, user := range []string{"desk", "reader", "other"} {
+		for _, path := range []string{"/group?name=g", "/event?stream=order-1&version=0"} {
+			s.as(user).get(path, 200, "!redis-cli", "groups=", "EGROUP REPLAY")
+		}
+	}
+}
+
+func TestGroup_SaysThatItHasNoWorker(t *testing.T) {
+	s := newSite(t, "")
+	s.do("EGROUP", "CREATE", "g", "FROM", "0", "TIMEOUT", 3600000)
+	s.get("/group?name=g", 200, "!has no worker")
+	s.append(client.NewEvent{Stream: "order-1", Name: "Placed"})
+	s.get("/group?name=g", 200, "has no worker")
+	s.take("g")
+	s.get("/group?name=g", 200, "!has no worker")
+}
+
+// The position of a group that overtakes stays behind a replayed event.
+func TestGroup_NamesAReplayedEventAsItsOldest(t *testing.T) {
+	s := newSite(t, "")
+	s.do("EGROUP", "CREATE", "g", "FROM", "0", "ONPARK", "OVERTAKE")
+	for _, name := range []string{"flow-a", "flow-b", "flow-c"} {
+		s.append(client.NewEvent{Stream: name, Name: "Placed"})
+		if name == "flow-b" {
+			s.park("g")
+		} else {
+			s.do("EGACK", "g", s.take("g"))
+		}
+	}
+	s.do("EGROUP", "REPLAY", "g")
+	for groupOf(s.do("EGROUP", "STATE", "g")).Behind < 2*ageSlack {
+		runtime.Gosched()
+	}
+	s.append(client.NewEvent{Stream: "flow-z", Name: "Fresh"})
+	for end := time.Now().Add(time.Minute); time.Now().Before(end); { // on a machine that stalls, the page names no event
+		if strings.Contains(s.get("/group?name=g", 200, "!flow-z", "!flow-a", "!flow-c"), "stream=flow-b") {
+			return
+		}
+	}
+	t.Error("the page does not name flow-b")
 }
 
 func TestGroup_Pending(t *testing.T) {
@@ -140,4 +219,5 @@ func TestGroup_Delays(t *testing.T) {
 	s.do("EGRELEASE", "charge", "DELAY", 3600000, field(e, "receipt").Text())
 	s.get("/group?name=charge", 200, ">waiting<", "!>delayed<", "!Delivers after", "!is full")
 	s.get("/groups", 200, ">after ")
+	s.live("/group?name=expire")("</time> UTC")
 }

@@ -4,11 +4,7 @@ import (
 	"context"
 	"iter"
 	"slices"
-	"time"
 
-	"github.com/google/uuid"
-
-	"sierradb/client"
 	"sierradb/core/event"
 )
 
@@ -29,14 +25,15 @@ type lastSearch struct {
 // chooseSources returns the sources that the page has yet to watch in this round. At the beginning of a round it counts
 // the streams, and replaces them by searches if they are too many.
 func (p *latestPage) chooseSources(ctx context.Context, v *visit) (iter.Seq2[source, error], error) {
-	patterns, err := v.readableWith(p.Prefix)
+	prefix := prefixIn(p.Prefix)
+	patterns, err := v.readableWith(prefix)
 	if err != nil {
 		return nil, err
 	}
 	prefixes, exact := splitPatterns(patterns)
-	watchesStreams := p.searches == nil && (p.Prefix != "" || v.limits() != nil)
+	watchesStreams := p.searches == nil && (prefix != "" || v.limits() != nil)
 	if watchesStreams && len(p.lengths) == 0 {
-		streams, err := v.streams(ctx, p.Prefix, stream{}, watchedMax+1)
+		streams, err := v.streams(ctx, prefix, stream{}, watchedMax+1)
 		if err == nil && len(streams) > watchedMax {
 			err = p.beginSearches(ctx, v, prefixes)
 		}
@@ -45,7 +42,7 @@ func (p *latestPage) chooseSources(ctx context.Context, v *visit) (iter.Seq2[sou
 		}
 	}
 	if p.searches == nil {
-		return v.sources(ctx, p.Prefix, p.next), nil
+		return v.sources(ctx, prefix, p.next), nil
 	}
 	return func(yield func(source, error) bool) {
 		for _, pattern := range exact {
@@ -108,14 +105,4 @@ func (p *latestPage) search(ctx context.Context, v *visit) error {
 		return nil
 	}
 	return p.mergeFresh(ctx, v)
-}
-
-// listedEvent returns those fields of an event in a reply that a row needs.
-func listedEvent(v client.Value) (client.Event, error) {
-	key, err := uuid.Parse(field(v, "partition_key").Text())
-	return client.Event{
-		Stream: field(v, "stream_id").Text(), PartitionKey: key, Version: uint64(field(v, "stream_version").Int),
-		Name: field(v, "event_name").Text(), Time: time.UnixMilli(field(v, "timestamp").Int),
-		Payload: field(v, "payload").Str, Metadata: field(v, "metadata").Str,
-	}, err
 }

@@ -2,8 +2,8 @@ package console
 
 import (
 	"context"
+	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -30,6 +30,24 @@ func rowOf(e *client.Event) row {
 		e.IsErased()}
 }
 
+// listedEvent returns those fields of an event in a reply that lists need.
+func listedEvent(v client.Value) (client.Event, error) {
+	var problems []error
+	id := func(name string) uuid.UUID {
+		parsed, err := uuid.Parse(textOf(v, name))
+		problems = append(problems, err)
+		return parsed
+	}
+	e := client.Event{
+		ID: id("event_id"), TransactionID: id("transaction_id"), PartitionKey: id("partition_key"),
+		Stream: textOf(v, "stream_id"), Version: uint64(field(v, "stream_version").Int),
+		Sequence: uint64(field(v, "partition_sequence").Int), Name: textOf(v, "event_name"),
+		Time: time.UnixMilli(field(v, "timestamp").Int), CommitTime: timeOf(v, "commit_time"),
+		Payload: field(v, "payload").Str, Metadata: field(v, "metadata").Str,
+	}
+	return e, errors.Join(problems...)
+}
+
 func (r row) Link() string { return r.Stream.EventLink(r.Version) }
 
 func (r row) place() (stream, uint64) { return r.Stream, r.Version }
@@ -41,6 +59,8 @@ type streamsPage struct {
 	Limits  access.Streams
 	Streams []source
 	Next    string
+
+	FirstAppend string // the command, for an empty store
 }
 
 var streamsParameters = []string{"prefix", "after", "key"}
@@ -51,11 +71,9 @@ func parseStreams(q *query) page {
 
 func (p *streamsPage) Title() string { return "Streams" }
 
-// IsID reports whether what was typed may be the id of an event.
-func (p *streamsPage) IsID() bool { return uuid.Validate(strings.TrimSpace(p.Prefix)) == nil }
-
 func (p *streamsPage) load(ctx context.Context, v *visit) (err error) {
-	p.Streams, err = v.streams(ctx, strings.TrimSuffix(p.Prefix, "*"), p.After, rowsMax+1) // as rights are written
+	p.Streams, err = v.streams(ctx, prefixIn(p.Prefix), p.After, rowsMax+1)
+	p.FirstAppend = firstAppend(ctx, v)
 	p.Limits, p.Next = v.limits(), ""
 	if len(p.Streams) > rowsMax {
 		p.Streams = p.Streams[:rowsMax]

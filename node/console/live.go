@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"html"
+	"io"
 	"net/http"
 	"strings"
 	"time"
@@ -21,6 +22,10 @@ const (
 // oneLine keeps HTML within one field of a server-sent event, which ends at CR as well as at LF.
 var oneLine = strings.NewReplacer("\r", "&#13;", "\n", "&#10;")
 
+func writeEvent(w io.Writer, event, data string) {
+	fmt.Fprintf(w, "event: %s\ndata: %s\n\n", event, oneLine.Replace(data))
+}
+
 // restAfter returns how long a live page waits after a load that took some time. An expensive page rests longer, to
 // leave the node to its clients. If it has not changed, it rests much longer: a list that asks hundreds of buckets
 // would otherwise keep all their replicas awake.
@@ -32,14 +37,8 @@ func restAfter(took time.Duration, isSame bool) time.Duration {
 	return rest
 }
 
-// A pacedPage keeps its own budget, and so says how long it rests.
+// A pacedPage keeps its own budget, and so says how long it rests. The browser expects it within five seconds.
 type pacedPage interface{ rest() time.Duration }
-
-// IsPaced reports whether the page is loaded at a steady pace, so that the browser can tell when an update is overdue.
-func (f frame) IsPaced() bool {
-	_, ok := f.Page.(pacedPage)
-	return ok
-}
 
 // A chartedPage has counters after each load, from which the browser draws charts.
 type chartedPage interface{ sample() []byte }
@@ -52,7 +51,7 @@ func (e *endpoint) follow(w http.ResponseWriter, r *http.Request, v *visit, f fr
 	control := http.NewResponseController(w)
 	send := func(event, data string) error {
 		control.SetWriteDeadline(time.Now().Add(sendMax))
-		fmt.Fprintf(w, "event: %s\ndata: %s\n\n", event, oneLine.Replace(data))
+		writeEvent(w, event, data)
 		return control.Flush()
 	}
 	if r.Method == http.MethodHead {
@@ -72,13 +71,18 @@ func (e *endpoint) follow(w http.ResponseWriter, r *http.Request, v *visit, f fr
 		rest := restAfter(time.Since(began), isSame)
 		if p, ok := f.Page.(pacedPage); ok {
 			rest = p.rest()
-			// On a busy node, what a load has read first is seconds old when the load ends.
-			send("age", fmt.Sprint(time.Since(began).Milliseconds()))
+		} else {
+			send("rest", fmt.Sprint(rest.Milliseconds())) // so that the browser can tell when the next load is overdue
 		}
+		// On a busy node, what a load has read first is seconds old when the load ends.
+		send("age", fmt.Sprint(time.Since(began).Milliseconds()))
 		if p, ok := f.Page.(chartedPage); ok && err == nil && p.sample() != nil {
 			send("sample", string(p.sample())) // the next message fails, too, if the browser is gone
 		}
 		switch {
+		case err != nil && failureOf(err).Status == http.StatusUnauthorized:
+			send("ended", loginEnded)
+			return
 		case err != nil && failureOf(err).Status < http.StatusInternalServerError:
 			send("ended", html.EscapeString(plain(err.Error())))
 			return

@@ -20,15 +20,8 @@ const (
 
 // overviewPage is the first page: the verdict, what needs attention, charts, the latest events and the categories.
 type overviewPage struct {
-	Verdict                health.Verdict
-	Self, Nodes, Up        int
-	Buckets, Led           int
-	Events                 uint64
+	Verdict                verdict
 	HasCharts, ReadsOfUser bool
-	SelfName               string // with its host
-	HasArchive             bool
-	ArchiveState           string
-	ArchiveAge             time.Duration
 	Faults                 []fault
 	MoreFaults             int
 
@@ -38,6 +31,8 @@ type overviewPage struct {
 	Latest     latestPart
 	Categories categoryList
 
+	FirstAppend string // the command, for an empty store
+
 	counters []byte // for the charts, as JSON
 }
 
@@ -45,6 +40,7 @@ type overviewPage struct {
 type fault struct {
 	Subject, Tag, Text string
 	Heard              time.Duration // how long ago a node that is down was last seen; 0: it was not
+	IsDown             bool
 }
 
 type latestPart struct {
@@ -81,6 +77,7 @@ func (p *overviewPage) load(ctx context.Context, v *visit) error {
 		return nil
 	}
 	p.Limits = v.limits()
+	p.FirstAppend = firstAppend(ctx, v)
 	if err := p.Latest.refresh(ctx, v, &g, 1, p.Latest.loadRound); err != nil {
 		return err
 	}
@@ -99,7 +96,7 @@ func (p *overviewPage) noteCounters(v *visit, g *glance) (err error) {
 		return nil
 	}
 	s := *g.sample
-	p.Events, p.ReadsOfUser = s.Events, s.IsReadOfUser
+	p.ReadsOfUser = s.IsReadOfUser
 	s.Read -= min(s.Read, v.allEvents) // the page's own reads would hide those of a quiet application
 	p.counters, err = json.Marshal(s)
 	return err
@@ -107,23 +104,16 @@ func (p *overviewPage) noteCounters(v *visit, g *glance) (err error) {
 
 // judge fills in the verdict, and its details.
 func (p *overviewPage) judge(ctx context.Context, v *visit, g *glance) {
-	nodes := field(g.state, "nodes").Elems
-	p.Verdict = health.Judge(g.state, nil)
-	p.Self = int(field(g.state, "node").Int)
-	p.SelfName = health.NameNodes(g.state, []int{p.Self})
-	backup, hasArchive := g.state.Get("backup")
-	p.HasArchive, p.ArchiveState = hasArchive, textOf(backup, "state")
-	p.ArchiveAge = time.Duration(field(backup, "age_ms").Int) * time.Millisecond
-	p.Nodes, p.Up = len(nodes), g.up
-	p.Buckets, p.Led = g.buckets, g.buckets-g.leaderless
+	p.Verdict = verdictOf(g)
 	var faults []fault
-	for _, n := range nodes {
+	for _, n := range field(g.state, "nodes").Elems {
 		if what := health.NodeFaults(n); len(what) > 0 {
 			faults = append(faults, nodeFault(n, what))
 		}
 	}
 	if health.ArchiveFails(g.state) {
-		faults = append(faults, fault{Subject: "Archive", Tag: p.ArchiveState, Text: textOf(backup, "error")})
+		backup := field(g.state, "backup")
+		faults = append(faults, fault{Subject: "Archive", Tag: textOf(backup, "state"), Text: textOf(backup, "error")})
 	}
 	for _, list := range []string{"stalled", "waiting"} {
 		for _, item := range field(g.state, list).Elems {
@@ -152,6 +142,7 @@ func nodeFault(n client.Value, what []string) fault {
 		return f
 	}
 	f.Text = textOf(n, "reason")
+	f.IsDown = true
 	if f.Tag != "unheard" {
 		f.Heard = time.Duration(field(n, "heard_ms").Int) * time.Millisecond
 	}

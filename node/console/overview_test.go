@@ -134,9 +134,18 @@ func TestOverview_NamesTheClusterAndItsArchive(t *testing.T) {
 			}
 		}
 	}
-	f(&overviewPage{HasArchive: true, ArchiveState: "ok", ArchiveAge: 3 * time.Minute}, "<dd>3\u00a0min <small>old")
-	f(&overviewPage{HasArchive: true, ArchiveState: "broken", ArchiveAge: time.Second}, "<dd>broken</dd>")
+	f(&overviewPage{Verdict: verdict{HasArchive: true, ArchiveState: "ok", ArchiveAge: 3 * time.Minute}},
+		"<dd>3\u00a0min <small>old")
+	f(&overviewPage{Verdict: verdict{HasArchive: true, ArchiveState: "broken"}}, "<dd>broken</dd>")
 	newSite(t, "").get("/", 200, "<dt>Archive</dt><dd>none")
+}
+
+func TestEmptyStore_OffersAWholeCommand(t *testing.T) {
+	s := newSite(t, "desk # read=*")
+	for _, path := range []string{"/", "/streams"} {
+		s.get(path, 200, "redis-cli -h HOST -p 9090 --user admin --askpass EAPPEND order-1 OrderPlaced")
+		s.as("desk").get(path, 200, "!EAPPEND")
+	}
 }
 
 func TestTerminal_QuotesItsWords(t *testing.T) {
@@ -185,11 +194,11 @@ func (p *slowPage) rest() time.Duration {
 	return time.Hour
 }
 
-func TestPacedPages_SayHowOldEachLoadIs(t *testing.T) {
+func TestLivePages_SayHowOldEachLoadIs(t *testing.T) {
 	s := newSite(t, "")
-	s.get("/", 200, "data-paced")
-	s.get("consumers", 200, "data-paced")
-	s.get("streams", 200, "!data-paced") // it may rest for longer than a paced page is fresh
+	await := s.live("streams") // it may rest for longer than a paced page is fresh
+	await("event: rest")
+	await("event: age")
 
 	ctx, leave := context.WithCancel(t.Context())
 	defer leave()

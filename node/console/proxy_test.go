@@ -62,7 +62,7 @@ func TestBelowPath(t *testing.T) {
 			}
 			if next != path && !seen[kind] {
 				seen[kind], seen[to.Path] = true, true
-				if next == "/login" && s.user == "" {
+				if strings.HasPrefix(next, "/login") && s.user == "" {
 					visit(s, next, 401)
 				} else {
 					visit(s, next, 200)
@@ -74,7 +74,8 @@ func TestBelowPath(t *testing.T) {
 		visit(s, path, status)
 	}
 	visit(s.as(""), "/", 200)
-	const pages = "streams stream latest search event related consumers groups group cluster login static/pages.js"
+	const pages = "streams stream latest search event related consumers groups group cluster login download " +
+		"static/pages.js"
 	for page := range strings.FieldsSeq(pages) {
 		if !seen["/tools/events/"+page] {
 			t.Errorf("no link leads to %s", page)

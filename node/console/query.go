@@ -2,6 +2,8 @@ package console
 
 import (
 	"fmt"
+	"html"
+	"html/template"
 	"maps"
 	"net/http"
 	"net/url"
@@ -19,7 +21,8 @@ import (
 // browsers and proxies would resolve ".." and "//".
 type query struct {
 	url.Values
-	err error
+	err                error
+	wrong, expectation string // the argument that err is about, and the rest of its text
 }
 
 func parseQuery(raw string) *query {
@@ -38,16 +41,27 @@ func parseQuery(raw string) *query {
 
 func (q *query) expected(name, what string) {
 	if q.err == nil {
-		q.err = &failure{http.StatusBadRequest, fmt.Sprintf("%s: expected %s, got %.80q", name, what, q.Get(name))}
+		q.wrong = name
+		q.expectation = fmt.Sprintf("expected %s, but got %.80q.", what, q.Get(name))
+		q.err = &failure{http.StatusBadRequest, name + ": " + q.expectation}
 	}
 }
 
-// number also reads one that was copied from a page, with its commas.
+// Field returns the attributes of the field of a form. A field with a mistake has the focus, and keeps what was typed.
+func (q *query) Field(name string) template.HTMLAttr {
+	attributes := fmt.Sprintf(`name="%s" value="%s"`, name, html.EscapeString(strings.ToValidUTF8(q.Get(name), "")))
+	if q.wrong == name {
+		attributes += ` aria-invalid="true" aria-describedby="mistake" autofocus`
+	}
+	return template.HTMLAttr(attributes)
+}
+
+// number also reads one that was copied from a page, with its commas and its #.
 func (q *query) number(name string) (n uint64, given bool) {
 	text := strings.ReplaceAll(strings.TrimSpace(q.Get(name)), ",", "")
-	n, err := strconv.ParseUint(text, 10, 63)
+	n, err := strconv.ParseUint(strings.TrimPrefix(text, "#"), 10, 63)
 	if text != "" && err != nil {
-		q.expected(name, "a whole number from 0 to 2^63-1")
+		q.expected(name, "a whole number of up to 18 digits, such as 12")
 	}
 	return n, text != ""
 }
@@ -56,7 +70,7 @@ func (q *query) uuid(name string) uuid.UUID {
 	text := strings.TrimSpace(q.Get(name))
 	id, err := uuid.Parse(text)
 	if text != "" && err != nil {
-		q.expected(name, "a UUID")
+		q.expected(name, "a UUID, such as 550e8400-e29b-41d4-a716-446655440000")
 	}
 	return id
 }
@@ -77,6 +91,12 @@ func (q *query) name(name string) string {
 	}
 	return q.Get(name)
 }
+
+// prefixIn returns the beginning of stream ids that was typed. It may end with *, as rights and categories are written.
+func prefixIn(typed string) string { return strings.TrimSuffix(typed, "*") }
+
+// isID reports whether what was typed may be the id of an event.
+func isID(typed string) bool { return uuid.Validate(strings.TrimSpace(typed)) == nil }
 
 func (q *query) stream() stream {
 	if q.Get("stream") == "" {

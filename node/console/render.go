@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"html"
 	"html/template"
+	"net/http"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -23,21 +25,26 @@ type frame struct {
 	Root       string // the relative address of the first page, beside which all others are
 	Live       bool
 	Page       page
+	Query      *query // from which the form is filled
+	Mistake    string // in what was typed; it is shown in place of the content
 }
 
 // templates are parsed when the first page is asked for, so that no tool pays for them at its start.
 var templates = sync.OnceValue(func() map[string]*template.Template {
 	funcs := template.FuncMap{
 		"text": text, "plain": plain, "link": link, "number": number, "count": count, "span": span,
-		"sentence": sentence, "stateWord": stateWord, "host": health.HostOf,
+		"sentence": sentence, "stateWord": stateWord, "host": health.HostOf, "isID": isID,
+		"lines": lines, "name": eventName,
 		"size": wording.Size[int], "size64": wording.Size[int64],
 	}
 	all := make(map[string]*template.Template)
-	const names = "overview streams stream latest search event related consumers groups group cluster failure"
+	const names = "overview streams stream latest search event related consumers groups group cluster " +
+		"failure lookup login"
 	for name := range strings.FieldsSeq(names) {
 		t := template.New(name).Funcs(funcs)
 		own := "templates/" + name + ".html"
-		all[name] = template.Must(t.ParseFS(files, "templates/layout.html", "templates/consumer.html", own))
+		all[name] = template.Must(t.ParseFS(files, "templates/layout.html", "templates/consumer.html",
+			"templates/remedies.html", "templates/verdict.html", own))
 	}
 	return all
 })
@@ -46,6 +53,16 @@ func (f frame) execute(part string) ([]byte, error) {
 	var out bytes.Buffer
 	err := templates()[f.Name].ExecuteTemplate(&out, part, f)
 	return out.Bytes(), err
+}
+
+// respond sends a page that has nothing to load.
+func (f frame) respond(w http.ResponseWriter, status int) {
+	html, err := f.execute("layout")
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+		return
+	}
+	respond(w, status, html)
 }
 
 // reveal writes as escapes, between before and after, what would be invisible, turn the text around or is no UTF-8,
@@ -84,6 +101,21 @@ func text(v any) template.HTML {
 		s = rest + blank
 	}
 	return template.HTML(`<bdi dir="ltr">` + s + "</bdi>")
+}
+
+// lines is markup for a text that may have several lines, such as a traceback.
+func lines(s string) template.HTML {
+	return template.HTML(`<bdi dir="ltr">` + markup(strings.ReplaceAll(s, "\r\n", "\n"), "\n\t") + "</bdi>")
+}
+
+// wordEnd matches where a word ends within a name such as Shop.OrderPlaced. It matches within no tag and no entity.
+var wordEnd = regexp.MustCompile(`[a-z0-9][A-Z]|[._][[:alpha:]]`)
+
+// eventName is text for a name that a narrow column may break between its words.
+func eventName(name string) template.HTML {
+	return template.HTML(wordEnd.ReplaceAllStringFunc(string(text(name)), func(end string) string {
+		return end[:1] + "<wbr>" + end[1:]
+	}))
 }
 
 // number puts commas into an integer that is not negative.

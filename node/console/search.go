@@ -23,6 +23,7 @@ type searchPage struct {
 	IsOpen                     bool           // nothing is asked for yet, or the user's rights allow no such search
 	LeftOut                    access.Streams // that the user may read, but not by a prefix, which a search needs
 	MaySearch                  bool           // the user may read some prefix
+	IsContinued                bool           // an earlier page has begun the search
 
 	from string // position
 }
@@ -50,7 +51,7 @@ func parseSearch(q *query) page {
 		q.expected("tag", "only one tag")
 	}
 	if id := strings.TrimSpace(q.Get("correlation")); id != "" && p.Tag != "" {
-		q.expected("correlation", "either a tag or a correlation id")
+		q.expected("correlation", "either a tag or a correlation id, and not both")
 	} else if id != "" {
 		p.Tag = event.CutText(correlationTag+id, nameMax)
 	}
@@ -63,6 +64,7 @@ func parseSearch(q *query) page {
 		q.expected("since", "a time in UTC such as 2026-03-01 or 2026-03-01 14:30")
 	}
 	p.from = cmp.Or(q.Get("from"), p.from)
+	p.IsContinued = q.Get("from") != ""
 	return p
 }
 
@@ -99,7 +101,7 @@ func (p *searchPage) selection(prefixes []string) client.Selection {
 var errSpent = errors.New("the turn is spent")
 
 func (p *searchPage) load(ctx context.Context, v *visit) error {
-	patterns, err := v.readableWith(strings.TrimSuffix(p.Prefix, "*")) // as rights are written
+	patterns, err := v.readableWith(prefixIn(p.Prefix))
 	if err != nil {
 		return err
 	}
@@ -121,16 +123,25 @@ func (p *searchPage) load(ctx context.Context, v *visit) error {
 		stop(position)
 		return errSpent
 	})
+	last := "" // the position behind the last row
 	for e, err := range v.db.Follow(ctx, what, p.from) {
 		if errors.Is(err, errSpent) {
 			break
 		} else if err != nil {
 			return err
 		}
+		if len(p.Rows) == rowsMax { // only a further event shows that there is a next page
+			stop(last)
+			break
+		}
 		v.size += len(e.Payload) + len(e.Metadata)
+		if p.Since != "" && !e.CommitTime.IsZero() {
+			e.Time = e.CommitTime
+		}
 		p.Rows = append(p.Rows, rowOf(&e))
-		if len(p.Rows) == rowsMax || v.spent() {
-			stop(e.Position)
+		last = e.Position
+		if v.spent() {
+			stop(last)
 			break
 		}
 	}

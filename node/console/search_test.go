@@ -38,7 +38,7 @@ func TestSearch(t *testing.T) {
 	s.get("/search", 200, "Type a stream prefix", "!order-1")
 	s.get("/search?events=Shop.Sent,+Shop", 200, "order-1", "!Paid")
 	s.get("/search?since=2026-03-02", 200, "Nothing was found up to the last event")
-	s.get("/search?since=noon", 400, "since: expected a time")
+	s.get("/search?since=noon", 400, "Committed since: expected a time")
 	s.get("/search?prefix=a&from=A", 400, "FROM must be")
 }
 
@@ -49,7 +49,7 @@ func TestSearch_Spent(t *testing.T) {
 	defer func(was time.Duration) { turnTime = was }(turnTime)
 	turnTime = 0
 	page := s.get("/search?events=Paid", 200, "Nothing was found so far")
-	s.get(found(page, `href="([^"]*)"[^>]*>Search further<`)[0], 200, "Nothing was found up to the last event")
+	s.get(found(page, `href="([^"]*)"[^>]*>Search further<`)[0], 200, "Nothing more was found up to the last event")
 }
 
 // TestSearch_Tags follows the link of each tag, as a user with all rights and as one with a few.
@@ -124,4 +124,56 @@ func TestSearch_Correlation(t *testing.T) {
 	s.get(link, 200, "payment-1", "!order-1")
 	s.get("/search?correlation=other", 200, "Only clients with the option")
 	s.get("/search?correlation=a&tag=b", 400, "either a tag or a correlation id")
+}
+
+func TestSearch_OffersNoPageWithoutEvents(t *testing.T) {
+	s := newSite(t, "")
+	for range rowsMax {
+		s.append(client.NewEvent{Stream: "order-1", Name: "Paid"})
+	}
+	s.append(client.NewEvent{Stream: "order-1", Name: "Sent"})
+	s.get("/search?events=Paid", 200, "version=49", "!Search further")
+	s.append(client.NewEvent{Stream: "order-1", Name: "Paid"})
+	wantEachOnce(t, found(s.walk("/search?events=Paid", "Search further"), eventLinks), rowsMax+1)
+}
+
+func TestSearch_ShowsTheTimeThatItGoesBy(t *testing.T) {
+	s := newSite(t, "")
+	s.append(client.NewEvent{Stream: "order-1", Name: "Paid", Time: time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)})
+	s.get("/search?since=2021-01-01", 200, "order-1", "Commit time (UTC)", "!2020-01-01")
+	s.get("/search?events=Paid", 200, "2020-01-01", "!Commit time")
+}
+
+func TestPrefixFields_TakeAStarAndNoticeAnID(t *testing.T) {
+	s := newSite(t, "app # read=order-*")
+	id := s.append(client.NewEvent{Stream: "order-1", Name: "Paid"})
+	s.append(client.NewEvent{Stream: "order-2", Name: "Paid"})
+	defer func(was int) { watchedMax = was }(watchedMax)
+	for _, watchedMax = range []int{watchedMax, 1} { // with more streams, Latest searches the partitions
+		for _, page := range []string{"/streams", "/latest", "/search"} {
+			s.get(page+"?prefix=order-*", 200, "stream=order-1", "stream=order-2", `value="order-*"`)
+			s.as("app").get(page+"?prefix=*", 200, "stream=order-1")
+			s.get(page+"?prefix="+id, 200, "event?id="+id)
+		}
+	}
+}
+
+func TestMistakes_KeepTheFormAndNameTheField(t *testing.T) {
+	s := newSite(t, "")
+	s.append(client.NewEvent{Stream: "a", Name: "Paid"})
+	long := strings.Repeat("a", nameMax+1)
+	for _, c := range []struct{ path, label, name, value string }{
+		{"/stream?of=stream%3Da&to=%22x", "Version", "to", "&#34;x"},
+		{"/search?events=Paid&since=yesterday", "Committed since", "since", "yesterday"},
+		{"/search?tag=a&correlation=b", "Correlation id", "correlation", "b"},
+		{"/event?id=7", "Event id", "id", "7"},
+		{"/streams?prefix=" + long, "Stream id prefix", "prefix", long},
+		{"/latest?prefix=" + long, "Stream id prefix", "prefix", long},
+	} {
+		s.get(c.path, 400, c.label+": expected", `name="`+c.name+`" value="`+c.value+`" aria-invalid`, "!Bad Request",
+			`!id="state"`)
+	}
+	s.get("/search?events=Paid&since=yesterday", 400, `name="events" value="Paid"`)
+	s.get("/search?tag=%00&events=Paid", 400, `name="events" value="Paid"`, "NUL")
+	s.get("/stream?stream=a&to=%230", 200, "version=0")
 }

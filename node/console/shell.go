@@ -67,3 +67,37 @@ func escaped(word string) string {
 	}
 	return `"` + out.String() + `"`
 }
+
+// firstAppend returns a command that appends an event, or "" if the visitor may not send it.
+func firstAppend(ctx context.Context, v *visit) string {
+	const stream = "order-1"
+	if user, err := v.user(); err != nil || !user.Write.Cover(access.Pattern{Text: stream}) {
+		return ""
+	}
+	return terminalFor(ctx, v).Command("EAPPEND", stream, "OrderPlaced")
+}
+
+// remedies makes the commands that change one group.
+type remedies struct {
+	Group      string
+	IsRefused  bool // the node would refuse them to the visitor
+	connection terminal
+}
+
+func remediesFor(ctx context.Context, v *visit, group string) remedies {
+	user, err := v.user()
+	isRefused := err != nil || !user.MayUseGroup(group) || user.OnlyReads()
+	return remedies{Group: group, IsRefused: isRefused, connection: terminalFor(ctx, v)}
+}
+
+// A remedy is a command with what it does. It has no Line if the visitor may not send it.
+type remedy struct{ Effect, Name, Line, Group string }
+
+// Command returns a subcommand of EGROUP for the group.
+func (r remedies) Command(effect, subcommand string, arguments ...string) remedy {
+	command := remedy{Effect: effect, Name: "EGROUP " + subcommand, Group: r.Group}
+	if !r.IsRefused {
+		command.Line = r.connection.Command(append([]string{"EGROUP", subcommand, r.Group}, arguments...)...)
+	}
+	return command
+}

@@ -265,6 +265,14 @@ func textOf(v client.Value, name string) string {
 	return f.Text()
 }
 
+// timeOf returns a field with milliseconds since 1970, or the zero time if there is none.
+func timeOf(v client.Value, name string) time.Time {
+	if millis := field(v, name).Int; millis != 0 {
+		return time.UnixMilli(millis)
+	}
+	return time.Time{}
+}
+
 // sources returns what holds the events that the user may read of the streams with a prefix, beginning with from:
 // partitions if those are all events, and otherwise streams.
 func (v *visit) sources(ctx context.Context, prefix string, from source) iter.Seq2[source, error] {

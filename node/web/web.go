@@ -8,15 +8,13 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"net/netip"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
-	"sierradb/commands"
 	"sierradb/core/access"
 	"sierradb/core/status"
+	"sierradb/node/console"
 	"sierradb/node/tcp"
 )
 
@@ -44,9 +42,6 @@ const (
 	headerMax  = 16 << 10
 )
 
-// challenge makes a browser ask for a name and a password.
-const challenge = `Basic realm="SierraDB", charset="UTF-8"`
-
 type connKey struct{}
 
 // Serve answers the connections that a tcp.Server hands to ln, until Close. pages gets all requests for other paths,
@@ -61,10 +56,13 @@ func Serve(ln *tcp.Local, metrics *Metrics, pages http.Handler, log *slog.Logger
 	}
 	mux.HandleFunc("OPTIONS /{$}", s.ready)
 	node := func() Node { return *s.node.Load() }
-	mux.Handle("GET /metrics", s.guard(metrics.handler(node)))
+	mux.Handle("GET /metrics", s.guard(console.Challenge, metrics.handler(node)))
 	profiles := &profiler{users: func() *access.Users { return (*s.node.Load()).Policy().Users }}
-	mux.Handle("GET /debug/pprof/{kind...}", showErrors(s.guard(s.checkHost(profiles))))
-	mux.Handle("GET /", s.guard(s.checkHost(metrics.withActivity(node, pages))))
+	mux.Handle("GET /debug/pprof/{kind...}", showErrors(s.guardPage(console.Challenge, profiles)))
+	mux.Handle("GET /", s.guardPage(console.AskForLogin, metrics.withActivity(node, pages)))
+	public := s.admit(console.Public())
+	mux.Handle("GET /static/{file}", public)
+	mux.Handle("GET /logout", public)
 	s.http = http.Server{
 		Handler: restrict(mux), ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelWarn),
 		ReadHeaderTimeout: requestMax, WriteTimeout: answerMax, IdleTimeout: idleMax, MaxHeaderBytes: headerMax,
@@ -84,93 +82,6 @@ func (s *Server) Stopping() { s.stopping.Store(true) }
 func (s *Server) Close() error { return s.http.Close() }
 
 func connOf(r *http.Request) *tcp.HTTPConn { return r.Context().Value(connKey{}).(*tcp.HTTPConn) }
-
-// restrict keeps browsers from running, framing or storing what they get, and refuses bodies, which could come slowly.
-func restrict(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		h := w.Header()
-		h.Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "+
-			"connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'")
-		h.Set("X-Content-Type-Options", "nosniff")
-		h.Set("Cache-Control", "no-store")
-		h.Set("Referrer-Policy", "no-referrer")
-		if r.ContentLength != 0 {
-			h.Set("Connection", "close")
-			http.NewResponseController(w).SetReadDeadline(time.Now())
-			http.Error(w, "expected GET or HEAD without a body", http.StatusBadRequest)
-			return
-		}
-		next.ServeHTTP(w, r)
-	})
-}
-
-// guard lets those pass who could also send commands.
-func (s *Server) guard(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if err := connOf(r).Refusal(); err != nil {
-			status := http.StatusForbidden
-			if commands.Coded(err).Code == commands.Loading {
-				status = http.StatusServiceUnavailable
-			}
-			http.Error(w, err.Error(), status)
-			return
-		}
-		n := *s.node.Load()
-		name, password, given := r.BasicAuth()
-		if name == "" {
-			name = access.DefaultName
-		}
-		switch policy := n.Policy(); {
-		case policy.Denied != nil:
-			http.Error(w, policy.Denied.Error(), http.StatusForbidden)
-		case policy.Users == access.Everybody && isForwarded(r):
-			http.Error(w, "DENIED this node has no users, so it answers no proxy: start it with --users FILE",
-				http.StatusForbidden)
-		case given && !n.CheckLogin(name, password, r.RemoteAddr), !given && policy.Users.Anonymous().User == nil:
-			w.Header().Set("WWW-Authenticate", challenge)
-			http.Error(w, "expected the name and the password of a user", http.StatusUnauthorized)
-		default:
-			connOf(r).Welcome()
-			next.ServeHTTP(w, r)
-		}
-	})
-}
-
-// isForwarded reports whether a request came through a proxy, whose trusted address says nothing of the client's.
-func isForwarded(r *http.Request) bool {
-	for name := range r.Header {
-		if name == "Forwarded" || name == "Via" || name == "X-Real-Ip" || strings.HasPrefix(name, "X-Forwarded-") {
-			return true
-		}
-	}
-	return false
-}
-
-// checkHost guards against DNS rebinding: a foreign page could point its own name at this node, and read the events
-// through the browser of a colleague. It has neither the certificate nor a password, nor a name without a dot.
-func (s *Server) checkHost(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		host := r.Host
-		if h, _, err := net.SplitHostPort(host); err == nil {
-			host = h
-		}
-		_, notAddress := netip.ParseAddr(host)
-		name, _, _ := r.BasicAuth()
-		users := (*s.node.Load()).Policy().Users
-		hasPassword := users.Anonymous().User == nil || name != "" && name != access.DefaultName
-		if hasPassword || notAddress == nil || !strings.Contains(host, ".") || connOf(r).Encrypted() {
-			next.ServeHTTP(w, r)
-			return
-		}
-		status := http.StatusForbidden
-		if users != access.Everybody {
-			status = http.StatusUnauthorized
-			w.Header().Set("WWW-Authenticate", challenge)
-		}
-		http.Error(w, "DENIED without a password or TLS, open the pages by an IP address, localhost or a name without a dot",
-			status)
-	})
-}
 
 func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 	if why := s.NotReady(r.Context()); why != "" {

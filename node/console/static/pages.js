@@ -1,21 +1,24 @@
 // Keeps a page live, and adds keys and buttons to copy. All else but the charts works without scripts.
 import { addSample, setOld } from './charts.js';
+import { patchChildren } from './patch.js';
 
-const [content, state, pause, trouble] = ['content', 'state', 'pause', 'trouble']
+const [content, state, pause, trouble, held] = ['content', 'state', 'pause', 'trouble', 'held']
   .map((id) => document.getElementById(id));
 const rowLinks = () => [...content.querySelectorAll('tbody tr')].flatMap((row) => row.querySelector('a') ?? []);
 
-// A paced page is loaded every two seconds, also while the store is idle.
+// The node loads a page every two seconds, also while the store is idle, unless it says that the page rests longer.
 const FRESH_MAX = 5000;
+const RETRY_EVERY = 3000;
 
 let source = null;
 let paused = false;
-let pending = null;
+let pending = null; // the newest content, until the page shows all of it
+let rest = 0;
 let retry = 0;
 let silence = 0;
 let said = '';
 let loadedAt = Date.now() - performance.now(); // when the node began its newest load
-let shownAt = loadedAt; // the same for the load that the page shows
+let shownAt = loadedAt; // the same for the newest load that has succeeded
 
 function span(ms) {
   const seconds = Math.floor(ms / 1000);
@@ -26,7 +29,7 @@ function span(ms) {
 // Screen readers announce each change, so the same words are not written twice, and a growing age is silent.
 function showState() {
   const age = Date.now() - shownAt;
-  const isOld = 'paced' in state.dataset && said !== 'Ended' && age > FRESH_MAX;
+  const isOld = said !== 'Ended' && age > FRESH_MAX + rest;
   const words = isOld ? [said !== 'Live' && said, `${span(age)} old`].filter(Boolean).join(', ') : said;
   if (state.textContent !== words) {
     state.ariaLive = isOld && state.classList.contains('old') ? 'off' : 'polite';
@@ -43,19 +46,30 @@ function say(word, html = '') {
   showState();
 }
 
-// Nothing moves while somebody clicks, selects text, has opened a row, or walks through the rows by keyboard.
-function update() {
+// New events would push a row away while somebody clicks it, selects its text, or walks through the rows by keyboard.
+function isInUse(list) {
   const selection = getSelection();
-  const selecting = !selection.isCollapsed && content.contains(selection.anchorNode);
-  if (pending && (selecting || content.querySelector(':focus-visible, :active, details[open]'))) return say('Held');
-  if (pending) {
-    const known = new Set(rowLinks().map((link) => link.href));
-    const charts = content.querySelector('#charts');
-    if (charts) pending.querySelector('#charts')?.replaceWith(charts);
-    content.replaceChildren(...pending.childNodes);
-    for (const link of rowLinks()) if (!known.has(link.href)) link.closest('tr').classList.add('new');
-    pending = null;
-  }
+  return list.querySelector(':focus-visible, :active') || !selection.isCollapsed && list.contains(selection.anchorNode);
+}
+
+// Only such a list of events ever stands still. All else on the page is always current.
+function showPending() {
+  if (!pending) return;
+  const focused = document.activeElement;
+  let isHeld = false;
+  patchChildren(content, pending, (shown, next) => {
+    if (!shown.matches('.moving') || !isInUse(shown)) return shown.id === 'charts';
+    isHeld ||= shown.textContent !== next.textContent;
+    return true;
+  });
+  if (focused !== document.activeElement) focused.focus({ preventScroll: true }); // its row has moved
+  const words = isHeld ? 'This list stands still while you use it. Press Escape to see its new events.' : '';
+  if (held.textContent !== words) held.textContent = words;
+  if (!isHeld) pending = null;
+}
+
+function update() {
+  showPending();
   shownAt = loadedAt;
   say('Live');
 }
@@ -81,10 +95,10 @@ function connect() {
   source.addEventListener('content', ({ data }) => {
     pending = content.cloneNode();
     pending.innerHTML = data;
-    if (pending.isEqualNode(content)) pending = null;
     update();
   });
   source.addEventListener('age', ({ data }) => { loadedAt = Date.now() - Number(data); });
+  source.addEventListener('rest', ({ data }) => { rest = Number(data); });
   source.addEventListener('sample', ({ data }) => addSample(JSON.parse(data)));
   source.addEventListener('same', update);
   source.addEventListener('trouble', ({ data }) => say('Waiting', data));
@@ -92,6 +106,8 @@ function connect() {
     source.close();
     document.removeEventListener('visibilitychange', connect);
     pause.hidden = true;
+    pending = null;
+    held.textContent = '';
     content.replaceChildren();
     say('Ended', data);
   });
@@ -112,6 +128,16 @@ if (pause) {
   setInterval(showState, 1000);
   connect();
 }
+
+// A page that the node could not load comes back by itself.
+async function reloadOnceAvailable() {
+  const probe = { method: 'HEAD', headers: { Accept: 'text/html' } };
+  const answer = document.hidden ? null : await fetch(location.href, probe).catch(() => null);
+  if (answer && answer.status < 500) location.reload();
+  else setTimeout(() => void reloadOnceAvailable(), RETRY_EVERY);
+}
+
+if (document.getElementById('retry')) setTimeout(() => void reloadOnceAvailable(), RETRY_EVERY);
 
 // Without TLS, browsers offer no clipboard, but they still copy a selection.
 async function copy(button) {
@@ -142,7 +168,11 @@ const keys = new Map([
 ]);
 
 document.addEventListener('keydown', (event) => {
-  if (event.key === 'Escape') document.activeElement.blur();
+  if (event.key === 'Escape') {
+    document.activeElement.blur();
+    getSelection().removeAllRanges();
+    showPending();
+  }
   if (!keys.has(event.key) || event.ctrlKey || event.metaKey || event.altKey || event.target.matches('input')) return;
   event.preventDefault();
   keys.get(event.key)();
