@@ -2,7 +2,7 @@
 const assert = require('node:assert/strict');
 const events = require('node:events');
 const {
-  click, connect, hostile, isInert, loads, look, openPage, press, run, sees, startCluster, state, writeUsers,
+  click, connect, hostile, isInert, loads, look, openPage, password, press, run, sees, startCluster, state, writeUsers,
 } = require('./harness.cjs');
 
 async function fill(append) {
@@ -20,13 +20,13 @@ async function fill(append) {
 }
 
 async function hostileNames(page, append) {
-  await page.goto('/');
+  await page.goto('./');
   await isInert(page);
   await look(page, 'overview-hostile', true);
   await click(page, 'Streams');
   await look(page, 'streams');
   for (const name of hostile) {
-    await page.goto(`/?prefix=${encodeURIComponent(name)}`);
+    await page.goto(`./?prefix=${encodeURIComponent(name)}`);
     await loads(page, () => page.locator('tbody a').click());
     await state(page, 'Live');
     await append(name, name, { [name]: name });
@@ -38,14 +38,14 @@ async function hostileNames(page, append) {
     await isInert(page);
     if (name === hostile[1] || name.length === 255) await look(page, `hostile-${name.length}`);
   }
-  await page.goto('/latest');
+  await page.goto('latest');
   await look(page, 'latest');
 }
 
 async function hostileTags(page, db) {
   for (const tag of hostile) await db.sendCommand(['EAPPEND', 'tagged', tag, 'TAG', tag, 'TAG', 'show:1']);
   for (const [version, tag] of hostile.entries()) {
-    await page.goto(`/event?stream=tagged&version=${version}`);
+    await page.goto(`event?stream=tagged&version=${version}`);
     await isInert(page);
     if (tag.length === 255) await look(page, 'event-tags');
     await loads(page, () => page.locator('dd a').first().click());
@@ -65,7 +65,7 @@ async function tenant(page, db) {
   const sales = Array.from({ length: 1100 }, (_, n) => [`{shop}sale-${1000 + n}`, 'Sold']);
   for (let n = 0; n < sales.length; n += 100) await db.sendCommand(['EMAPPEND', '{shop}', ...sales.slice(n, n + 100).flat()]);
   const { event_id: id } = await db.sendCommand(['EAPPEND', '{shop}zebra', hostile[1], 'TAG', 'show:1']);
-  await page.goto('/latest');
+  await page.goto('latest');
   await page.locator('tbody tr').first().filter({ hasText: '{shop}zebra' }).waitFor();
   await look(page, 'latest-tenant');
   await click(page, 'Search');
@@ -78,7 +78,7 @@ async function tenant(page, db) {
 }
 
 async function keyboard(page, append) {
-  await page.goto('/');
+  await page.goto('./');
   await page.keyboard.type('/pri');
   await press(page, 'Enter');
   await page.keyboard.press('j');
@@ -86,7 +86,7 @@ async function keyboard(page, append) {
   await look(page, 'stream');
   await page.keyboard.type('jjk');
   await append('prices', 'WhileHeld', {});
-  await state(page, 'Held');
+  await sees(page, 'Press Escape');
   assert.match(await page.evaluate('document.activeElement.href'), /version=119/);
   await page.keyboard.press('Escape');
   await sees(page, 'WhileHeld');
@@ -102,7 +102,7 @@ async function keyboard(page, append) {
 }
 
 async function causesAndEffects(page) {
-  await page.goto('/stream?stream=order-1042');
+  await page.goto('stream?stream=order-1042');
   await click(page, 'OrderShipped');
   await click(page, 'OrderPlaced');
   await look(page, 'event');
@@ -120,7 +120,7 @@ async function groups(page, db, append) {
   const short = (name) => name.slice(0, 64); // as the name of a group or of a consumer
   await send('EGROUP', 'CREATE', 'billing', 'FROM', 0, 'PREFIX', 'order-', 'EVENTS', 'OrderPlaced', 'TRIES', 1, 'TIMEOUT', 1);
   await take('billing', 'silent');
-  await page.goto('/group?name=billing');
+  await page.goto('group?name=billing');
   await sees(page, 'Its lease expired');
   await send('EGROUP', 'UPDATE', 'billing', 'TIMEOUT', 3_600_000);
   await park('billing');
@@ -143,13 +143,13 @@ async function groups(page, db, append) {
   const reasons = [...hostile, 'W'.repeat(2000), Buffer.from('a\xff\x00b', 'latin1')];
   for (const reason of reasons) await park(all, 'REASON', reason);
   for (let n = 0; n < 51; n++) await park(hostile[1], 'REASON', `${hostile[n % hostile.length]} (${n})`);
-  await page.goto('/groups');
+  await page.goto('groups');
   await look(page, 'groups');
-  await page.goto('/consumers');
+  await page.goto('consumers');
   await isInert(page);
   await look(page, 'consumers-hostile', true);
   for (const name of [...hostile.map(short), all]) {
-    await page.goto('/groups');
+    await page.goto('groups');
     const indexOf = (links, name) => links.findIndex((link) => new URL(link.href).searchParams.get('name') === name);
     const at = await page.locator('tbody a').evaluateAll(indexOf, name);
     await loads(page, () => page.locator('tbody a').nth(at).click());
@@ -159,7 +159,7 @@ async function groups(page, db, append) {
   }
   await look(page, 'group-hostile', true);
   await send('EGROUP', 'CREATE', 'stuck', 'FROM', 0, 'TAG', hostile[1], 'OR', 'EVENTS', 'Stuck', 'TIMEOUT', 3_600_000);
-  await page.goto('/group?name=stuck');
+  await page.goto('group?name=stuck');
   await sees(page, 'No consumer is connected');
   for (const [n, reason] of reasons.entries()) {
     await append(hostile[n] ?? `stuck-${n}`, 'Stuck', {});
@@ -172,16 +172,16 @@ async function groups(page, db, append) {
   await sees(page, 'more, to');
   await isInert(page);
   await look(page, 'group-stuck', true);
-  await page.goto(`/group?name=${encodeURIComponent(hostile[1])}`);
+  await page.goto(`group?name=${encodeURIComponent(hostile[1])}`);
   await press(page, 'n');
   await sees(page, '(50)');
   assert.equal(await page.getByRole('table', { name: 'Parked events' }).locator('tbody tr').count(), 1);
 }
 
 async function fewRights(page) {
-  await page.goto('/groups');
+  await page.goto('groups');
   assert.deepEqual(await page.locator('tbody a').allTextContents(), ['billing']);
-  await page.goto('/stream?stream=prices');
+  await page.goto('stream?stream=prices');
   await sees(page, 'may not read prices');
   await look(page, 'forbidden');
   await click(page, 'Latest');
@@ -208,14 +208,15 @@ async function main() {
   await hostileTags(page, db);
   await tenant(await open('shop'), db);
 
-  const plain = await open('admin', { javaScriptEnabled: false });
-  await plain.goto('/');
+  const plain = await open(null, { javaScriptEnabled: false, httpCredentials: { username: 'admin', password } });
+  await plain.goto('./');
+  await click(plain, "the browser's dialog");
   await sees(plain, 'The charts need JavaScript');
   await click(plain, 'All streams');
   for (const name of ['prices', 'Oldest', 'PriceChanged']) await click(plain, name);
   await sees(plain, 'Version 49');
 
-  await page.goto('/cluster');
+  await page.goto('cluster');
   await look(page, 'cluster-healthy');
   nodes[2].kill();
   await events.once(nodes[2], 'exit');
@@ -229,7 +230,7 @@ async function main() {
   nodes[1].kill('SIGKILL');
   const unavailable = await open('admin');
   let status; // a leader answers until it notices that it is alone
-  do status = (await unavailable.goto('/groups')).status(); while (status === 200);
+  do status = (await unavailable.goto('groups')).status(); while (status === 200);
   assert.equal(status, 503);
   await look(unavailable, 'groups-unavailable');
   await sees(page, 'Advice: too few nodes are up');

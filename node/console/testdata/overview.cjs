@@ -1,9 +1,8 @@
 // Uses the overview and the list of consumers of six nodes in Chromium. .ci/pages runs it.
 const assert = require('node:assert/strict');
-const { execSync } = require('node:child_process');
 const { setTimeout: pause } = require('node:timers/promises');
 const {
-  click, connect, hostile, isInert, look, openPage, password, run, sees, startCluster, state, status,
+  click, connect, hostile, isInert, look, openPage, paste, run, sees, startCluster, state, status,
 } = require('./harness.cjs');
 
 const rowOf = (page, text) => page.locator('tbody tr', { hasText: text });
@@ -70,7 +69,7 @@ async function agree(page, node, expected) {
 }
 
 async function empty(page, node) {
-  await page.goto('/');
+  await page.goto('./');
   await agree(page, node, /^healthy$/);
   await sees(page, 'Nothing needs attention');
   await sees(page, 'There are no events yet');
@@ -111,7 +110,7 @@ async function ages(node, path) {
       return style.getPropertyValue('--good') === style.getPropertyValue('--dim');
     });
     assert.equal(isGrey, shown !== 'Live');
-    if (path === '/') assert.equal(await page.locator('.chart text', { hasText: 'now' }).count(), isGrey ? 0 : 4);
+    if (path === './') assert.equal(await page.locator('.chart text', { hasText: 'now' }).count(), isGrey ? 0 : 4);
   };
 
   for (let n = 0; n < 10; n++) { // an idle store
@@ -133,7 +132,7 @@ async function ages(node, path) {
 }
 
 async function busy(page) {
-  await page.goto('/');
+  await page.goto('./');
   for (const chart of ['appends', 'reads', 'errors', 'times']) {
     await page.locator(`#${chart} output`, { hasText: /^[\d.]*[1-9]/ }).waitFor();
     await page.locator(`#${chart} .line`).first().waitFor({ state: 'attached' });
@@ -155,7 +154,7 @@ async function park(db, group, reason) {
 async function sameAtAllNodes(nodes, lacking) {
   for (const node of nodes) {
     const page = await openPage(node, 'admin');
-    await page.goto('/consumers');
+    await page.goto('consumers');
     await page.locator('tbody tr').first().filter({ hasText: /sales.*stuck.*CustomerRenamed.*node 4/s }).waitFor();
     for (const text of [/billing.*1 parked/s, /shop-mail.*1 parked/s, /search.*node 2/s]) {
       await rowOf(page, text).waitFor();
@@ -164,7 +163,7 @@ async function sameAtAllNodes(nodes, lacking) {
     await sees(page, 'a reader that is not connected');
     if (node === nodes[0]) await look(page, 'consumers');
     await click(page, 'CustomerRenamed');
-    await sees(page, lacking);
+    await page.locator('dd', { hasText: lacking }).first().waitFor();
     await page.close();
   }
   let code, text;
@@ -175,32 +174,32 @@ async function sameAtAllNodes(nodes, lacking) {
 
 async function asTenant(node, name) {
   const page = await openPage(node, 'shop');
-  for (const path of ['/', '/consumers']) {
+  for (const path of ['./', 'consumers']) {
     await page.goto(path);
     await rowOf(page, /shop-mail.*1 parked/s).waitFor();
     await sees(page, 'see read models and other readers');
-    if (path === '/') await Promise.all([rowOf(page, '{shop}*').waitFor(), sees(page, 'your user')]);
+    if (path === './') await Promise.all([rowOf(page, '{shop}*').waitFor(), sees(page, 'your user')]);
     assert.doesNotMatch(await page.locator('main').textContent(), /sales|search|billing|invoice-|order-1\d|payment-/);
-    await look(page, `${path.slice(1) || 'overview'}-${name}`, true);
+    await look(page, `${path.replace('./', 'overview')}-${name}`, true);
   }
   await page.close();
 }
 
-// replay pastes the commands of parked events into a shell. redis-cli takes the password from the environment instead.
+// replay pastes the commands of parked events into a shell.
 async function replay(node, db) {
   const page = await openPage(node, 'admin', { permissions: ['clipboard-read', 'clipboard-write'] });
   for (const [group, place] of [[hostile[1], 0], ["it's $(exit 1) \r\u202e", 1]]) {
     await db.sendCommand(['EGROUP', 'CREATE', group, 'FROM', 0, 'PREFIX', 'invoice-']);
     await park(db, group, 'no such customer');
-    await page.goto(`/group?name=${encodeURIComponent(group)}`);
-    await page.getByText('Replay or discard').click();
+    await page.goto(`group?name=${encodeURIComponent(group)}`);
+    await page.locator('summary', { hasText: 'Replay or discard' }).click();
     await page.getByRole('button', { name: 'Copy' }).nth(place).click();
     await sees(page, 'Copied');
     await isInert(page);
     await look(page, 'group-commands', true);
     const command = await page.evaluate(() => navigator.clipboard.readText());
     assert.match(command, place ? /^redis-cli [ -~]* DISCARD [ -~]*$/ : /^redis-cli [ -~]* REPLAY [ -~]*$/);
-    execSync(command.replace(' --askpass', ''), { env: { ...process.env, REDISCLI_AUTH: password } });
+    paste(command, node);
     assert.equal((await db.sendCommand(['EGROUP', 'STATE', group])).parked, 0);
     await db.sendCommand(['EGROUP', 'DROP', group]);
   }
@@ -228,7 +227,7 @@ async function broken(page, nodes) {
   await state(page, / old$/);
   await look(page, 'overview-old');
   await sees(page, 'so this page may be out of date');
-  await page.locator('.verdict').waitFor({ state: 'hidden' });
+  await page.getByRole('heading', { name: 'is not known' }).waitFor();
   await look(page, 'overview-offline');
 }
 
@@ -237,7 +236,7 @@ async function main() {
   const db = await connect(nodes[0], 'checkout');
   const page = await openPage(nodes[0], 'admin');
   await empty(page, nodes[0]);
-  for (const path of ['/', '/consumers']) await ages(nodes[0], path);
+  for (const path of ['./', 'consumers']) await ages(nodes[0], path);
 
   for (const [group, stream] of [['billing', 'invoice-'], ['shop-mail', '{shop}']]) {
     await db.sendCommand(['EGROUP', 'CREATE', group, 'FROM', 0, 'PREFIX', stream]);
