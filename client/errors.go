@@ -49,6 +49,8 @@ var (
 	ErrMatched error = &Error{Code: "MATCHED"}
 	// ErrTooLarge is returned when a transaction doesn't fit into a segment, or a condition has too many events to check.
 	ErrTooLarge error = &Error{Code: "TOOLARGE"}
+	// ErrTooNew refuses a routed read. The client then reads at its usual node, so no call returns this error.
+	ErrTooNew error = &Error{Code: "TOONEW"}
 	// ErrBusy is returned when a queue of the node is full, or a memory limit is reached. The client retries.
 	ErrBusy error = &Error{Code: "BUSY"}
 	// ErrDiskFull is returned when the disk is full.

@@ -11,7 +11,7 @@ import (
 // sentinels is every error of a node that the client names.
 var sentinels = []error{
 	client.ErrSyntax, client.ErrInvalidArg, client.ErrWrongVersion, client.ErrWrongKey, client.ErrWrongPosition,
-	client.ErrIDConflict, client.ErrMatched, client.ErrTooLarge, client.ErrBusy,
+	client.ErrIDConflict, client.ErrMatched, client.ErrTooLarge, client.ErrTooNew, client.ErrBusy,
 	client.ErrDiskFull, client.ErrReadOnly, client.ErrNotLeader, client.ErrUnavailable, client.ErrLoading,
 	client.ErrTimeout, client.ErrRead,
 	client.ErrDatabase, client.ErrNotFound, client.ErrNoProto, client.ErrWrongPass, client.ErrNoAuth, client.ErrNoPerm,

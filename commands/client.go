@@ -7,6 +7,7 @@ import (
 	"sierradb/commands/internal/clienttext"
 	"sierradb/commands/resp3"
 	"sierradb/core/event"
+	"sierradb/core/placement"
 	"sierradb/core/status"
 )
 
@@ -17,12 +18,15 @@ var Client = Module{
 		Usage: "ID | INFO | LIST [TYPE <type>] [ID <id> [<id> ...]] | CONSUMERS | KILL <address> | " +
 			"KILL [ID <id>] [ADDR <address>] [USER <username>] [SKIPME YES] | GETNAME | " +
 			"SETNAME <name> | SETINFO LIB-NAME <name> | SETINFO LIB-VER <version> " +
-			"| COMMIT-TIMES ON|OFF | KEEP-SUBSCRIPTIONS ON|OFF | NO-EVICT ON|OFF | NO-TOUCH ON|OFF | REPLY ON",
-		Summary:   "Name the connection, or list and close connections.",
-		Group:     "connection",
-		Flags:     Connection,
-		Right:     NeedsLogin,
-		SubRights: map[string]Right{"LIST": NeedsAdmin, "CONSUMERS": NeedsAdmin, "KILL": NeedsAdmin},
+			"| COMMIT-TIMES ON|OFF | KEEP-SUBSCRIPTIONS ON|OFF | ROUTED <node> " +
+			"| NO-EVICT ON|OFF | NO-TOUCH ON|OFF | REPLY ON",
+		Summary: "Name the connection, or list and close connections.",
+		Group:   "connection",
+		Flags:   Connection,
+		Right:   NeedsLogin,
+		SubRights: map[string]Right{
+			"LIST": NeedsAdmin, "CONSUMERS": NeedsAdmin, "KILL": NeedsAdmin, "ROUTED": NeedsNothing,
+		},
 		Args: []Arg{
 			{Name: "subcommand", Type: "string", About: "one of those in the usage line"},
 			{Name: "argument", Type: "string", Optional: true, Multiple: true, About: "arguments of the subcommand"},
@@ -44,15 +48,19 @@ var Client = Module{
 				"since 1970. An event without a commit time lacks the field.",
 			"KEEP-SUBSCRIPTIONS ON makes the connection's later [subscriptions](#subscriptions) wait for as long as a bucket " +
 				"is unavailable. With OFF, the node ends them if the outage lasts.",
+			"ROUTED prepares the connection for [routed reads](../guides/clients.md#routing) of a client that appends " +
+				"through the node with the given index. ESVER, ESCAN, and EREAD from a version without BLOCK, then fail with " +
+				"TOONEW unless all later appends through that node will come after the events of the reply. The command " +
+				"returns the id of this node, and needs no login, so that a client can check the id before it sends a password.",
 			"NO-EVICT is accepted for Redis libraries, and has no effect.",
 			"NO-TOUCH is accepted for Redis libraries, and has no effect.",
 			"REPLY ON has no effect, since every command gets a reply.",
 		},
 		Returns: "ID: a number. INFO, LIST and CONSUMERS: text. KILL with ID, ADDR or USER: how many were closed. GETNAME: " +
-			"the name, or null. All others: OK. docs/reference/commands.md has the fields.",
+			"the name, or null. ROUTED: the node's id. All others: OK. docs/reference/commands.md has the fields.",
 		Examples: []string{"CLIENT SETNAME projector", "CLIENT GETNAME", "CLIENT LIST", "CLIENT KILL USER app"},
 		Errors:   []Code{Syntax, InvalidArg, Err},
-		History:  []Change{{"0.12.0", "Added COMMIT-TIMES."}},
+		History:  []Change{{"0.12.0", "Added COMMIT-TIMES and ROUTED."}},
 	},
 	New: func() Command { return new(client) },
 }
@@ -61,6 +69,7 @@ type client struct {
 	sub   string
 	key   string // of SETINFO
 	value string
+	node  uint32 // of ROUTED
 
 	req       event.Query // of LIST, CONSUMERS and KILL
 	listed    listFilter
@@ -71,7 +80,7 @@ type client struct {
 var (
 	clientSubs = Keywords{
 		"ID", "INFO", "LIST", "CONSUMERS", "KILL", "GETNAME", "SETNAME", "SETINFO", "COMMIT-TIMES", "KEEP-SUBSCRIPTIONS",
-		"NO-EVICT", "NO-TOUCH", "REPLY",
+		"ROUTED", "NO-EVICT", "NO-TOUCH", "REPLY",
 	}
 	clientKeys = Keywords{"LIB-NAME", "LIB-VER"}
 	onOff      = Keywords{"ON", "OFF"}
@@ -92,6 +101,8 @@ func (c *client) Parse(a *Args) error {
 		c.value = a.clientWord("value")
 	case "COMMIT-TIMES", "KEEP-SUBSCRIPTIONS", "NO-EVICT", "NO-TOUCH":
 		c.value = a.Choice("switch", onOff)
+	case "ROUTED":
+		c.node = uint32(a.number("node", placement.NodesMax-1))
 	case "REPLY":
 		a.Choice("mode", onOnly)
 	}
@@ -160,6 +171,10 @@ func (c *client) Run(call *Call) {
 		} else {
 			call.BulkString(conn.Name)
 		}
+		return
+	case "ROUTED":
+		conn.UsualNode = new(c.node)
+		call.BulkString(call.Info().PeerID)
 		return
 	case "SETNAME":
 		conn.Name = strings.Clone(c.value)

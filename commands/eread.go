@@ -37,7 +37,7 @@ var ERead = Module{
 		},
 		Returns:  "A map with has_more and events. " + returnsEvent,
 		Examples: []string{"EREAD my-stream FROM 0 COUNT 50", "EREAD my-stream FROM 51 BLOCK 5000"},
-		Errors:   inTableOrder([]Code{Syntax, InvalidArg, WrongKey, WrongPos}, readErrors),
+		Errors:   inTableOrder([]Code{Syntax, InvalidArg, WrongKey, WrongPos, TooNew}, readErrors),
 	},
 	New: func() Command { return new(eread) },
 }

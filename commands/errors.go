@@ -22,6 +22,7 @@ const (
 	IDConflict  Code = "IDCONFLICT"
 	Matched     Code = "MATCHED"
 	TooLarge    Code = "TOOLARGE"
+	TooNew      Code = "TOONEW"
 	Busy        Code = "BUSY"
 	DiskFull    Code = "DISKFULL"
 	ReadOnly    Code = "READONLY"
@@ -84,6 +85,8 @@ var Codes = []CodeInfo{
 		[]error{event.ErrMatched}},
 	{TooLarge, NotDone, "The transaction doesn't fit into a segment, or its condition needs too long a search.",
 		[]error{event.ErrTooLarge}},
+	{TooNew, NotDone, "Only after [CLIENT ROUTED](#client-routed): the client's usual node may not have heard of an " +
+		"event of the reply yet. Send the read to that node.", nil},
 	{Busy, NotDone, "The bucket's append queue is full, or other clients are waiting for memory that this client " +
 		"holds. Try again later. If the text names a [limit](limits.md), the command fails until there is room under it.",
 		[]error{event.ErrBusy}},

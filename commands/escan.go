@@ -29,7 +29,7 @@ var EScan = Module{
 			"ESCAN my-stream 0 100 COUNT 50", "ESCAN my-stream + - COUNT 1",
 			"ESCAN my-stream - + PARTITION_KEY 550e8400-e29b-41d4-a716-446655440000",
 		},
-		Errors: inTableOrder([]Code{Syntax, InvalidArg, WrongKey}, readErrors),
+		Errors: inTableOrder([]Code{Syntax, InvalidArg, WrongKey, TooNew}, readErrors),
 	},
 	New: func() Command { return new(escan) },
 }

@@ -73,6 +73,8 @@ type Conn struct {
 	ReadOnly   bool // READONLY was received: reads from a lagging replica are allowed
 
 	CommitTimes bool // CLIENT COMMIT-TIMES ON: the map of an event has its commit time
+	// UsualNode is the index of the node that CLIENT ROUTED has named, or nil.
+	UsualNode *uint32
 
 	keepsSubscriptions bool // CLIENT KEEP-SUBSCRIPTIONS
 }

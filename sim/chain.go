@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"strconv"
+
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/sim/internal/model"
@@ -96,7 +98,8 @@ func (w *runner) chainBesideSlowLink() bool {
 	w.Pass(4 * lag)
 	if reader.At != slow.Index {
 		w.chainBesideEarlierCheck(slow, reader.At, writers[0])
-		w.chainBehindFastClock(reader.At)
+		w.chainBehindFastClock(reader.At, w.chainWithTicks)
+		w.chainBehindFastClock(reader.At, w.chainAfterRoutedRead)
 	}
 	reader.Disconnect()
 	return !w.Over()
@@ -121,23 +124,27 @@ func (w *runner) chainBesideEarlierCheck(slow *world.Machine, node int, writer *
 	other.Disconnect()
 }
 
-// chainBehindFastClock lets a program that carries ticks append at the leader of a bucket, whose clock runs fast, and
-// then at a node that hears all others late. Only a later reader can get the two events in the wrong order.
-func (w *runner) chainBehindFastClock(late int) {
+// A skew is a moment at which the clock of one node is far behind that of a leader.
+type skew struct {
+	fast, late    int // the nodes
+	cause, effect int // buckets; the fast node leads that of the cause
+}
+
+// chainBehindFastClock lets the clock of a bucket's leader run fast, while another node hears all others late. write
+// then appends a cause and its effect. Only a later reader can get the two events in the wrong order.
+func (w *runner) chainBehindFastClock(late int, write func(skew)) {
 	var ledByOthers []int
 	for bucket := range w.Knobs.Buckets {
 		if w.LeaderOf(bucket).Index != late {
 			ledByOthers = append(ledByOthers, bucket)
 		}
 	}
-	if len(ledByOthers) == 0 {
+	if len(ledByOthers) == 0 || w.Over() {
 		return
 	}
 	cause := world.Choose(w.Rand, ledByOthers...)
 	effect := (cause + 1 + w.Rand.Intn(w.Knobs.Buckets-1)) % w.Knobs.Buckets
 	fast, lag := w.LeaderOf(cause), w.Knobs.ChainLag
-	writers := []*world.Client{w.AddClient(fast.Index), w.AddClient(late)}
-	carryTicks(writers)
 	for _, m := range w.Machines {
 		if m.Index != late {
 			w.Net.Slow(m.Index, late, w.Sched.Now()+3*lag, lag)
@@ -145,16 +152,66 @@ func (w *runner) chainBehindFastClock(late int) {
 	}
 	fast.Process.DriftTicks(3000)
 	w.Pass(lag)
-	for i, bucket := range []int{cause, effect} {
-		c := writers[i]
-		c.Queue = []*world.Request{c.Gen.AppendTo(c.Gen.StreamIn(bucket, "fast-"), event.Expected{})}
-		w.RunClient(c, "D8 liveness", "an append of a chain is not answered")
-	}
+	write(skew{fast: fast.Index, late: late, cause: cause, effect: effect})
 	fast.Process.DriftTicks(1000)
 	w.Pass(4 * lag)
 	reader := w.AddClient(fast.Index)
-	reader.Queue = []*world.Request{reader.Gen.Understood("EPREAD", "*", "FROM", "0", "PREFIX", "fast-")}
-	w.RunClient(reader, "D8 liveness", "EPREAD is not answered")
+	w.ask(reader, reader.Gen.Understood("EPREAD", "*", "FROM", "0", "PREFIX", "fast-"))
+}
+
+// ask lets a client make a request, and waits for the reply.
+func (w *runner) ask(c *world.Client, req *world.Request) *world.Request {
+	c.Queue = append(c.Queue, req)
+	w.RunClient(c, "D8 liveness", "a request of a chain is not answered")
+	return req
+}
+
+// appendIn lets a client append to a stream of a bucket, and waits for the reply.
+func (w *runner) appendIn(c *world.Client, bucket int, prefix string) {
+	w.ask(c, c.Gen.AppendTo(c.Gen.StreamIn(bucket, prefix), event.Expected{}))
+}
+
+// chainWithTicks lets a program that carries ticks append at the fast node, and then at the late one.
+func (w *runner) chainWithTicks(s skew) {
+	writers := []*world.Client{w.AddClient(s.fast), w.AddClient(s.late)}
+	carryTicks(writers)
+	w.appendIn(writers[0], s.cause, "fast-")
+	w.appendIn(writers[1], s.effect, "fast-")
+}
+
+// chainAfterRoutedRead lets one program read a cause at the fast node, and another one append the effect through the
+// late node, which is the usual node of both. If the cause has come through the late node, too, the leader has raised
+// its tick, and the reply is still on its way.
+func (w *runner) chainAfterRoutedRead(s skew) {
+	reader, other := w.AddClient(s.fast), w.AddClient(s.late)
+	writer := w.AddClient(world.Choose(w.Rand, s.late, s.late, s.fast))
+	g := &reader.Gen
+	w.appendIn(reader, s.cause, "aside-")
+	w.ask(reader, &world.Request{
+		Workload: g.WorkloadOf("CLIENT"), Args: world.Argv("CLIENT", "ROUTED", strconv.Itoa(s.late)),
+	})
+	stream := g.StreamIn(s.cause, "fast-routed-")
+	cause := writer.Gen.AppendTo(stream, event.Expected{})
+	writer.Queue = []*world.Request{cause}
+	writer.Wake(0)
+	w.RunUntil(w.Sched.Now()+w.Knobs.ChainLag, func() bool { return cause.Append.Landed != nil })
+
+	words := world.Choose(w.Rand,
+		[]string{"EREAD", stream, "FROM", "0"}, []string{"ESCAN", stream, "-", "+"}, []string{"ESVER", stream})
+	if w.ask(reader, g.Understood(words[0], words[1:]...)).Code() == "TOONEW" {
+		w.ask(other, other.Gen.Understood(words[0], words[1:]...))
+	}
+	w.appendIn(other, s.effect, "fast-")
+	w.RunClient(writer, "D8 liveness", "an append of a chain is not answered")
+
+	// Nodes report to each other every second, so the event does not stay too new.
+	giveUpAt := w.Sched.Now() + 5*actor.Second
+	for !w.Over() && w.ask(reader, g.Understood("EREAD", stream, "FROM", "0")).Code() == "TOONEW" {
+		if w.Sched.Now() > giveUpAt {
+			w.Violate(model.Violated("D13 routed", "node %d keeps refusing routed reads of %s", s.fast, stream))
+		}
+		w.Pass(w.Knobs.ChainLag)
+	}
 }
 
 // appendLink makes an append of the chain. Some begin with an event that its subscriber passes over.

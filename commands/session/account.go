@@ -72,7 +72,7 @@ func (s *Session) admissionRefusal(spec *commands.Spec, args [][]byte) *commands
 		return s.turnAway(errOnlyForOperators)
 	case s.admitted:
 		s.env.Out.LoggedIn = s.env.Out.LoggedIn || s.o.Spare && isOfOperators(spec, args)
-	case spec.Right == commands.NeedsNothing && spec.Flags&commands.Connection != 0:
+	case mayPrecedeLogin(spec, args):
 	case s.login.User != nil:
 		return s.admit(s.login.User, isOfOperators(spec, args))
 	case s.o.Spare:

@@ -26,6 +26,7 @@ type call struct {
 	req          request
 	subscription *subscription // The command has opened this subscription, which starts after the reply.
 	protoAfter   resp3.Proto   // The connection has this protocol after the command.
+	usualNode    *uint32       // The connection had this [commands.Conn.UsualNode] before the command.
 	bytes        int           // The command's input, and what its append copies, take so much memory.
 	countedEarly int           // This part of bytes is for an append whose request has not been made yet.
 	eventBytes   int           // The parsed events of the command take so much memory. See countEvents.
@@ -61,7 +62,7 @@ const (
 func (c *call) reset(s *Session, seq uint64) {
 	form := encode.Form{Proto: s.conn.Proto, CommitTimes: s.conn.CommitTimes}
 	state := link.Call{Module: noModule, User: s.login.User, Form: form, Buf: c.Buf[:0]}
-	*c = call{Call: state, s: s, seq: seq, began: s.env.Now}
+	*c = call{Call: state, s: s, seq: seq, began: s.env.Now, usualNode: s.conn.UsualNode}
 	c.api = s.link.NewCall(c, &c.Call)
 }
 

@@ -256,6 +256,8 @@ func (s *Session) requestDone(a *event.Append, q *event.Query) {
 		s.countAppend(a)
 	case s.revoked && c.req.heavy():
 		q.Err = errRevoked // the query may have found events that came after the client lost its right
+	case c.showsTooNew(q):
+		q.Err = errTooNew(*c.usualNode)
 	case q.Kind == event.Delete && errors.Is(q.Err, event.ErrDiskFull):
 		q.Err = fmt.Errorf("%w. %s", q.Err, adviceWithoutReserve)
 	case q.Kind == event.ListClients:

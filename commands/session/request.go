@@ -87,6 +87,7 @@ func (s *Session) prepare(c *call) {
 	q.First = 0
 	q.Last = 0
 	q.More = false
+	q.Tick = 0
 	q.MayReach = reachOf(c.User, q)
 	r.scope = s.scopeOf(r)
 	kind := kindOf(q)

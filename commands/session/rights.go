@@ -18,15 +18,26 @@ import (
 var errNoAuth = commands.Errorf(commands.NoAuth,
 	"Authentication required. Send AUTH <username> <password>, or HELLO 3 AUTH <username> <password>")
 
-// commandRefusal returns the error for a user who may not run a command, or nil.
-func commandRefusal(u *access.User, spec *commands.Spec, args [][]byte) *commands.Error {
-	right, name := spec.Right, spec.Name
+// neededRight returns the right that a command needs, and the name of the command or subcommand that needs it.
+func neededRight(spec *commands.Spec, args [][]byte) (_ commands.Right, name string) {
 	if len(spec.SubRights) > 0 && len(args) > 0 && len(args[0]) <= link.NameMax {
 		sub := strings.ToUpper(string(args[0]))
 		if own, ok := spec.SubRights[sub]; ok {
-			right, name = own, name+" "+sub
+			return own, spec.Name + " " + sub
 		}
 	}
+	return spec.Right, spec.Name
+}
+
+// mayPrecedeLogin reports whether a command prepares a connection, and needs no user.
+func mayPrecedeLogin(spec *commands.Spec, args [][]byte) bool {
+	right, _ := neededRight(spec, args)
+	return right == commands.NeedsNothing && spec.Flags&commands.Connection != 0
+}
+
+// commandRefusal returns the error for a user who may not run a command, or nil.
+func commandRefusal(u *access.User, spec *commands.Spec, args [][]byte) *commands.Error {
+	right, name := neededRight(spec, args)
 	switch {
 	case right == commands.NeedsNothing:
 		return nil

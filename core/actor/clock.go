@@ -10,6 +10,8 @@ type Clock interface {
 	Pass(tick int64)
 	// HasHeard reports whether another node has sent its tick since this node started.
 	HasHeard() bool
+	// PassedBy returns the last tick that a node has sent, or 0. Until it restarts, that node gives only higher ticks.
+	PassedBy(node uint32) int64
 }
 
 // NextTick returns the next tick of the node's clock, or 0 if there is no clock.

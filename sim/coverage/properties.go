@@ -73,6 +73,7 @@ var properties = []Property{
 	{"D13 merge", "A reader gets an event after all that have a lower tick and were committed before it."},
 	{"D13 moment", "A restore to a moment has a prefix of each log, no effect without its cause, and later erasures."},
 	{"D13 read index", "A read index from the tables of other nodes covers all that was visible before the question."},
+	{"D13 routed", "An event that a routed read has shown is a cause of all later appends through the usual node."},
 	{"D13 same", "Readings from the beginning agree on the order of events with ticks, on any node and with any COUNT."},
 	{"D13 ticks", "Ticks ascend in each log, and no clock is behind an applied tick."},
 	{"D13 whole", "A reader of several buckets gets no other event between those of a transaction."},

@@ -66,12 +66,14 @@ type carriedTick struct {
 // ClockShows returns the tick below which the process gives none any more.
 func (p *Process) ClockShows() int64 { return p.clock.Read(p.clock.at(p.uptime())) }
 
-func (p *Process) readTick() carriedTick { return carriedTick{p.ClockShows(), p.Life} }
+func (p *Process) readTick() carriedTick {
+	return carriedTick{p.clock.Tell(p.clock.at(p.uptime())), p.Life}
+}
 
 // hear takes the tick of a message that another process has sent at an instant.
 func (p *Process) hear(from *Process, t carriedTick, sent actor.Instant) {
 	c := p.clock
-	c.Hear(c.at(p.uptime()), t.tick)
+	c.Hear(c.at(p.uptime()), uint32(from.Node()), t.tick)
 	if t.life != from.Life {
 		p.s.moveClocks()
 	} else if took, ok := c.fastest[from.Node()]; sent >= p.s.clocksMoved && (!ok || p.s.now-sent < took) {

@@ -35,6 +35,7 @@ type Store struct {
 
 	Fail      error // the next request is answered with it
 	FailAfter int   // once the sink of a failing query took so many events
+	Tick      int64 // of all events
 	Sections  []commands.InfoSection
 	Cluster   *status.Cluster // nil: this node alone
 	Rules     []event.ShownRule
@@ -101,6 +102,7 @@ func (f *Store) OweCredits(a *event.Append, note flow.Note) {
 }
 
 func (f *Store) Query(_ *actor.Env, q *event.Query) {
+	q.Tick = f.Tick
 	f.Started = append(f.Started, "query "+q.Stream.ID)
 	f.Pending = append(f.Pending, actor.Event{Kind: Answer, Body: q})
 }

@@ -16,6 +16,8 @@ const (
 	Max = 3 << 61
 	// startMax is the highest wall clock time, in milliseconds, at which a clock starts: the year 2109.
 	startMax = 1 << 42
+	// nodesMax is for how many nodes a clock keeps the last tick. A cluster has no more.
+	nodesMax = 1024
 )
 
 // Clock implements [actor.Clock]. It is safe for concurrent use.
@@ -23,6 +25,7 @@ type Clock struct {
 	offset atomic.Int64 // from the monotonic time to ticks
 	last   atomic.Int64 // the highest tick that was given, heard or passed
 	heard  atomic.Bool
+	ofNode [nodesMax]atomic.Int64 // the last tick that has come from each other node
 }
 
 // New returns a clock that shows a wall clock time, in milliseconds, at the monotonic time 0. That start only orders
@@ -50,13 +53,32 @@ func (c *Clock) Pass(tick int64) { raise(&c.last, min(tick, Max)) }
 // HasHeard implements [actor.Clock].
 func (c *Clock) HasHeard() bool { return c.heard.Load() }
 
-// Read returns the tick to send to another node. No tick that the clock has given or passed exceeds it.
+// PassedBy implements [actor.Clock].
+func (c *Clock) PassedBy(node uint32) int64 {
+	if node >= nodesMax {
+		return 0
+	}
+	return c.ofNode[node].Load()
+}
+
+// Read returns what the clock shows. No tick that the clock has given or passed exceeds it.
 func (c *Clock) Read(now actor.Instant) int64 { return max(c.last.Load(), int64(now)+c.offset.Load()) }
+
+// Tell returns the tick to send to another node. All later ticks exceed it, also those of an actor whose turn has begun
+// before now, because the other node relies on that: see [Clock.PassedBy].
+func (c *Clock) Tell(now actor.Instant) int64 {
+	tick := c.Read(now)
+	raise(&c.last, tick)
+	return tick
+}
 
 // Hear sets the clock forward to the tick of another node. now must be read after the tick has arrived, or the clock
 // would gain.
-func (c *Clock) Hear(now actor.Instant, tick int64) {
+func (c *Clock) Hear(now actor.Instant, node uint32, tick int64) {
 	c.Resume(now, tick)
+	if node < nodesMax {
+		c.ofNode[node].Store(tick) // not the highest, since the node may have started again with a lower clock
+	}
 	if !c.heard.Load() {
 		c.heard.Store(true)
 	}

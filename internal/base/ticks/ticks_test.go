@@ -16,7 +16,7 @@ func TestClock_AscendsWhileTimeStandsStill(t *testing.T) {
 
 func TestClock_RunsOnFromWhatItHears(t *testing.T) {
 	ahead, behind := New(1<<40), New(1)
-	behind.Hear(10, ahead.Read(0))
+	behind.Hear(10, 1, ahead.Read(0))
 	if got, want := behind.Next(10+actor.Second), ahead.Read(actor.Second); got != want || !behind.HasHeard() {
 		t.Errorf("a second later the clock gives %d, and the one that it has heard shows %d", got, want)
 	}
@@ -26,8 +26,8 @@ func TestClock_RunsOnFromWhatItHears(t *testing.T) {
 func TestClock_DoesNotGain(t *testing.T) {
 	a, b := New(1000), New(1000)
 	for now := range actor.Instant(1000) {
-		b.Hear(now, a.Read(now))
-		a.Hear(now, b.Read(now))
+		b.Hear(now, 1, a.Read(now))
+		a.Hear(now, 1, b.Read(now))
 	}
 	if got, want := a.Read(1000), New(1000).Read(1000); got != want {
 		t.Errorf("the clock shows %d, want %d", got, want)
@@ -48,9 +48,21 @@ func TestClock_BearsAnyInput(t *testing.T) {
 	for _, wall := range []int64{math.MinInt64, 0, math.MaxInt64} {
 		c := New(wall)
 		first := c.Next(0)
-		c.Hear(0, math.MaxInt64)
+		c.Hear(0, 1, math.MaxInt64)
 		if last := c.Next(decades); first <= 0 || last <= Max {
 			t.Errorf("with the wall clock at %d, the ticks are %d and %d", wall, first, last)
 		}
+	}
+}
+
+// An actor keeps the time at which its turn began, while another goroutine sends a frame.
+func TestClock_GivesOnlyTicksAboveThoseThatItHasTold(t *testing.T) {
+	sender, receiver := New(1000), New(1)
+	receiver.Hear(0, 7, sender.Tell(actor.Second))
+	if passed, next := receiver.PassedBy(7), sender.Next(0); passed != sender.Read(0)-1 || next <= passed {
+		t.Errorf("the receiver takes %d for passed, and the sender then gives %d", passed, next)
+	}
+	if other := receiver.PassedBy(6); other != 0 {
+		t.Errorf("a node that has sent nothing has passed %d", other)
 	}
 }

@@ -16,6 +16,7 @@ type standingClock int64
 func (c standingClock) Next(actor.Instant) int64 { return int64(c) }
 func (standingClock) Pass(int64)                 {}
 func (standingClock) HasHeard() bool             { return true }
+func (standingClock) PassedBy(uint32) int64      { return 0 }
 
 func TestChecker_JoinsOnlyALaterReadIndex(t *testing.T) {
 	k := NewChecker(1, idle.NewPoll(idle.NewTable(1), 0), new(placement.Current))

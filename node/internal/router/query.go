@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -114,6 +115,7 @@ func (q *activeQuery) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *ev
 	case event.LastVersion, event.LastSequence:
 		q.Err = l.Err
 		q.Found, q.Last = l.Found, l.Last
+		q.Tick = tickOfLast(l)
 		done = true
 	default:
 		done = r.locatedPiece(env, q, l)
@@ -127,6 +129,17 @@ func (q *activeQuery) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *ev
 	query := q.Query
 	r.recycle(q)
 	return query
+}
+
+// tickOfLast returns a tick that the last event of a lookup does not exceed. The index has no ticks.
+func tickOfLast(l *replica.Lookup) int64 {
+	switch {
+	case !l.Found:
+		return 0
+	case l.By == nil:
+		return math.MaxInt64
+	}
+	return l.LastTick
 }
 
 // locatedPiece reads the events of one piece of a scan, and asks for the next piece. It reports whether the scan is
@@ -264,6 +277,7 @@ func (r *Router) read(env *actor.Env, q *activeQuery, positions []segment.Positi
 			return true
 		}
 		r.meter.Read(&ev)
+		q.Tick = max(q.Tick, int64(r.cursor.Rank()))
 		q.delivered++
 		if q.delivered == q.Limit {
 			return true

@@ -151,7 +151,7 @@ func (b PeerInbox) Loop(node uint32) (*loop.Loop, error) {
 }
 
 // ReadTick returns the tick for a frame to another node.
-func (b PeerInbox) ReadTick() int64 { return b.r.clock.Read(b.r.now()) }
+func (b PeerInbox) ReadTick() int64 { return b.r.clock.Tell(b.r.now()) }
 
-// HearTick takes the tick of a frame that has arrived.
-func (b PeerInbox) HearTick(tick int64) { b.r.clock.Hear(b.r.now(), tick) }
+// HearTick takes the tick of a frame that has arrived from a node.
+func (b PeerInbox) HearTick(node uint32, tick int64) { b.r.clock.Hear(b.r.now(), node, tick) }

@@ -89,7 +89,7 @@ var clientWork = &world.Workload{
 	Bad: func(g *world.Gen) [][]byte {
 		return world.Choose(g.Rand, world.Argv("CLIENT"), world.Argv("CLIENT", "NOSUCH"), world.Argv("CLIENT", "SETNAME"),
 			world.Argv("CLIENT", "SETNAME", "a\nb"), world.Argv("CLIENT", "SETINFO", "COLOR", "red"),
-			world.Argv("CLIENT", "REPLY", "OFF"))
+			world.Argv("CLIENT", "REPLY", "OFF"), world.Argv("CLIENT", "ROUTED", "1024"))
 	},
 	Sent: func(cn *world.Conn, req *world.Request) {
 		if req.Bad {
@@ -109,6 +109,12 @@ var clientWork = &world.Workload{
 			cn.Name = string(req.Args[2])
 		case "COMMIT-TIMES":
 			cn.CommitTimes = string(req.Args[2]) == "ON"
+		case "ROUTED":
+			index, _ := strconv.Atoi(string(req.Args[2]))
+			cn.RouteFor(index)
+			req.WantReply = func(r *resp3.Value) bool {
+				return r.Kind == resp3.KindBulk && (cn.Machine.PeerID == "" || r.Text() == cn.Machine.PeerID)
+			}
 		case "SETINFO":
 			original := string(req.Args[3]) == "redis-rs"
 			cn.Waits = cn.Waits || original
@@ -150,6 +156,7 @@ var resetWork = &world.Workload{
 			cn.Greeted = false
 			cn.Waits = false
 			cn.CommitTimes = false
+			cn.Usual = nil
 		}
 	},
 	Check: func(_ *world.World, req *world.Request) *model.Violation {

@@ -73,6 +73,8 @@ func (ck *ErrorChecker) checkCause(req *Request) *model.Violation {
 		return nil
 	case code == "READERR" && (req.NoExcuse || w.IsQuiet(req)) && m.Checkers.causes.excusesMovedPosition(req):
 		return nil
+	case code == "TOONEW" && req.Conn.Usual != nil: // chainAfterRoutedRead checks that this ends
+		return nil
 	case req.calledBack(code):
 		return nil
 	case code == "BUSY" && req.Sub != nil:

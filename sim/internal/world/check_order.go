@@ -24,21 +24,21 @@ type OrderChecker struct {
 	toldTicks []*Request // those that have got a tick
 }
 
-// noteShown notes that a connection gets the event now.
+// noteShown notes that a connection gets the event now. A routed read counts as one at the usual node, too.
 func noteShown(r *model.Record, cn *Conn) {
-	if cn != nil && cn.Machine != nil && shownAt(r, cn) == 0 {
-		r.Shown = append(r.Shown, model.Showing{Node: cn.Machine.Index, Life: cn.life, Step: cn.w.Sched.Steps()})
+	if cn == nil || cn.Machine == nil {
+		return
 	}
-}
-
-// shownAt returns the step at which the node of a connection first showed the event in that life, 0 if it has not.
-func shownAt(r *model.Record, cn *Conn) uint64 {
-	for _, s := range r.Shown {
-		if s.Node == cn.Machine.Index && s.Life == cn.life {
-			return s.Step
+	note := func(node, life int) {
+		if !slices.ContainsFunc(r.Shown, func(s model.Showing) bool { return s.Node == node && s.Life == life }) {
+			r.Shown = append(r.Shown, model.Showing{Node: node, Life: life, Step: cn.w.Sched.Steps()})
 		}
 	}
-	return 0
+	note(cn.Machine.Index, cn.life)
+	if cn.Usual != nil {
+		cn.w.Checked("D13 routed")
+		note(cn.Usual.Index, cn.Usual.Process.Life)
+	}
 }
 
 // clockLag bounds how far the clock of a node was behind all others when it was sent an append, and since when.

@@ -76,6 +76,9 @@ func (req *Request) noteShownEntry(records []*model.Record, n uint64) {
 		return
 	}
 	cn, r := req.Conn, records[n]
+	if cn.Usual != nil { // a routed read of a version tells of that event, too
+		noteShown(r, cn)
+	}
 	if cn.shownEntries == nil {
 		cn.shownEntries = make(map[shownKey]shownEntry)
 	}
