@@ -79,7 +79,7 @@ func TestPackedAppends_GiveTheResultsOfPlainOnes(t *testing.T) {
 	run := func(isPlain, usesTicks bool) (results []string, p *packingProxy) {
 		p, ctx := newPackingProxy(t, serve(t).addr), within(t)
 		p.isPlain.Store(isPlain)
-		db := open(t, p.addr, func(o *client.Options) { o.RouteReads = usesTicks })
+		db := open(t, p.addr, func(o *client.Options) { o.AppendToLeaders = usesTicks })
 		defer db.Close()
 		learnForm(t, db)
 		note := func(placed []client.Appended, position string, err error) {

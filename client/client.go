@@ -71,8 +71,8 @@ type shared struct {
 
 	firstTimeout time.Duration // replaces Options.ReplyTimeout for hasty calls
 
-	leaders leaders // for Options.AppendToLeaders and Options.RouteReads, as is ticks
-	ticks   ticks
+	leaders leaders // for routed reads, and for Options.AppendToLeaders
+	ticks   ticks   // for Options.AppendToLeaders
 
 	reached  atomic.Bool               // a node has answered HELLO once
 	fullAt   atomic.Pointer[time.Time] // when a node last refused a connection because of a limit

@@ -94,7 +94,7 @@ func newConn(c *Client, nc net.Conn, addr string, turn uint64, f *pushQueue) (*c
 // do sends a command and waits for its reply. If there is an error, sent says whether the node
 // may have received the command.
 func (n *conn) do(ctx context.Context, cmd *command) (v Value, sent bool, err error) {
-	if cmd.takesTick && n.c.o.routes() {
+	if cmd.takesTick && n.c.o.AppendToLeaders {
 		return n.doAfterTick(ctx, cmd)
 	}
 	reply, err := n.begin(ctx, cmd)

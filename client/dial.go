@@ -22,7 +22,8 @@ func (c *Client) dial(ctx context.Context, f *pushQueue, p *pool) (n *conn, err 
 		first := c.nodes.turn.Load()
 		for i := range uint64(len(c.nodes.addrs)) {
 			addr, turn := c.nodes.at(first+i), first+i
-			if n, err = c.dialNode(ctx, addr, turn, limit, f); err == nil {
+			if n, err = c.dialNode(ctx, addr, turn, limit, f, nil); err == nil {
+				c.leaders.noteUsualNode(&n.node)
 				for passed := first; passed < turn; passed++ {
 					c.nodes.leave(passed)
 				}
@@ -72,9 +73,10 @@ func (c *Client) answers(addr string) bool {
 	return err == nil
 }
 
-// dialNode opens a connection to a node and sends HELLO.
+// dialNode opens a connection to a node and sends HELLO. If vet is not nil, it has to accept the connection first.
 func (c *Client) dialNode(
 	ctx context.Context, addr string, turn uint64, limit time.Duration, f *pushQueue,
+	vet func(context.Context, *conn) error,
 ) (*conn, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, &connError{addr, errors.New("no answer in time")})
 	defer cancel()
@@ -86,6 +88,12 @@ func (c *Client) dialNode(
 	n, err := newConn(c, nc, addr, turn, f)
 	if err != nil {
 		return nil, err
+	}
+	if vet != nil {
+		if err := vet(ctx, n); err != nil {
+			n.close(err)
+			return nil, err
+		}
 	}
 	hello := []string{"HELLO", "3", "SETNAME", cmp.Or(c.name, c.o.Name)}
 	if c.o.User != "" || c.o.Password != "" {
@@ -100,9 +108,6 @@ func (c *Client) dialNode(
 	}
 	if err == nil && !n.node.isPreviousRelease() {
 		err = n.askForCommitTimes()
-	}
-	if err == nil && c.o.routes() {
-		c.leaders.notePartitions(n.node.Partitions)
 	}
 	if err != nil {
 		n.close(err)

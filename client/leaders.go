@@ -14,8 +14,6 @@ import (
 )
 
 const (
-	// leadersMaxAge is how long the table of leaders is used before a command has it refreshed.
-	leadersMaxAge = 2 * time.Second
 	// The table costs the node and the client about as much as one append for each bucket, so a client that does
 	// little must not ask for it. A refresh waits for callsPerPartition, since HELLO gives only the number of
 	// partitions, but for no more than callsPerRefreshMax.
@@ -26,18 +24,18 @@ const (
 	leaderPatience = 500 * time.Millisecond
 )
 
-// leaders knows which node leads each bucket, and has one connection to each such node, except for the node of the
-// pool. A goroutine refreshes both while the program is busy, so no command waits for the table or for a dial.
+// leaders knows which node leads each bucket, and has one connection to each such node, except for the usual node. A
+// goroutine refreshes both while the program is busy, so no command waits for the table or for a dial.
 type leaders struct {
 	mu         sync.Mutex // guards the fields below
-	partitions int
-	ids        []string         // of the leaders' nodes, by bucket; "": none is known or needed
-	local      []bool           // by bucket: the node of the pool has a replica that is well
-	conns      map[string]*conn // by the id of the node
+	usual      string     // the id of the usual node
+	table      leaderTable
+	conns      map[string]*conn // by the id of the node, which is in the table
+	pause      time.Duration    // after the last refresh, if that has left a leader without a connection
 	refreshAt  time.Time
 	refreshing bool
 	calls      int // since the last refresh began
-	callsDue   int // before the next one; 0 until a node has answered
+	callsDue   int // before the next one; 0 until a node has answered that can route
 
 	refresher sync.WaitGroup
 }
@@ -50,7 +48,7 @@ func (c *Client) appendAtLeader(ctx context.Context, key uuid.UUID, cmd *command
 	if !c.o.AppendToLeaders {
 		return result{}, false
 	}
-	n, _ := c.leaderOf(key)
+	n, _ := c.leaderOf(func() uuid.UUID { return key })
 	if n == nil || !c.askForTick(ctx) {
 		return result{}, false
 	}
@@ -61,25 +59,35 @@ func (c *Client) appendAtLeader(ctx context.Context, key uuid.UUID, cmd *command
 		r.err = parseError(r.v.Text())
 		r.sent = isInconclusive(r.err)
 	}
-	c.noteAtLeader(n, r.err)
+	if r.err == nil {
+		c.ticks.atLeaders.note()
+	}
+	c.leaders.dropAfter(r.err, n)
 	return r, r.err == nil
 }
 
 // readStream calls read with what asks a node that has the stream. If that fails, it calls read again for the usual
 // way. The first reply may still come then, so the two calls must share no memory.
+//
+// The order needs nothing from the client: a leader refuses with TOONEW to show an event that the usual node may not
+// have heard of.
 func readStream[T any](c *Client, s StreamID, read func(ask asker) (T, error)) (T, error) {
 	if err := c.checkStream(s.ID); err != nil {
 		return *new(T), err
 	}
-	if !c.o.RouteReads {
+	if c.o.DisableRoutedReads {
 		return read(c.askOwnNode)
 	}
-	if n, isLocal := c.leaderOf(s.source().key); n != nil && !isLocal {
+	if n, isLocal := c.leaderOf(func() uuid.UUID { return s.source().key }); n != nil && !isLocal {
 		result, err := read(func(ctx context.Context, cmd *command) (Value, error) {
 			limited, stop := n.untilLate(ctx, leaderPatience)
 			defer stop()
-			v, err := n.readWithTick(limited, cmd)
-			c.noteAtLeader(n, err)
+			ask := n.ask
+			if c.o.AppendToLeaders { // or the next append would have to ask the usual node for a tick
+				ask = n.readWithTick
+			}
+			v, err := ask(limited, cmd)
+			c.leaders.dropAfter(err, n)
 			return v, err
 		})
 		if err == nil {
@@ -94,18 +102,16 @@ func (c *Client) askOwnNode(ctx context.Context, cmd *command) (Value, error) {
 	return v, err
 }
 
-// noteAtLeader takes the outcome of a command that went to a leader.
-func (c *Client) noteAtLeader(n *conn, err error) {
-	if err == nil {
-		c.ticks.atLeaders.note()
-	} else if errors.Is(err, ErrConnection) || saysLeave(err) {
-		c.leaders.dropOne(n)
+// dropAfter gives up the connection to a leader if err says so.
+func (l *leaders) dropAfter(err error, n *conn) {
+	if err != nil && (errors.Is(err, ErrConnection) || saysLeave(err)) {
+		l.dropOne(n)
 	}
 }
 
-// leaderOf returns the connection to the leader for a partition key, or nil, and whether the node of the pool has a
-// replica of that bucket. It has an old table refreshed.
-func (c *Client) leaderOf(key uuid.UUID) (_ *conn, isLocal bool) {
+// leaderOf returns the connection to the leader for a partition key, or nil, and whether the usual node has a replica
+// of that bucket. It has an old table refreshed. It asks for the key only if there is a connection.
+func (c *Client) leaderOf(key func() uuid.UUID) (_ *conn, isLocal bool) {
 	l := &c.leaders
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -116,123 +122,73 @@ func (c *Client) leaderOf(key uuid.UUID) (_ *conn, isLocal bool) {
 		l.calls = 0
 		l.refresher.Go(c.refreshLeaders)
 	}
-	if len(l.ids) == 0 {
+	if len(l.conns) == 0 {
 		return nil, false
 	}
-	bucket := route.BucketOf(route.PartitionOf(key, l.partitions), len(l.ids))
-	return l.conns[l.ids[bucket]], l.local[bucket]
+	bucket := route.BucketOf(route.PartitionOf(key(), l.table.partitions), len(l.table.ids))
+	n := l.conns[l.table.ids[bucket]]
+	if n != nil && n.hasOwedFor(leaderPatience) { // callers with short deadlines never find that out
+		l.dropLocked(func(_ string, other *conn) bool { return other == n })
+		return nil, false
+	}
+	return n, l.table.local[bucket]
 }
 
-// notePartitions takes the number of partitions that a node has reported.
-func (l *leaders) notePartitions(partitions int) {
+// noteUsualNode takes the node that an ordinary connection has reached. The connections to the leaders keep the order
+// for one usual node, so they end when that changes.
+func (l *leaders) noteUsualNode(node *Node) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.callsDue = min(callsPerPartition*partitions, callsPerRefreshMax)
+	l.callsDue = min(callsPerPartition*node.Partitions, callsPerRefreshMax)
+	if node.isPreviousRelease() {
+		l.callsDue = 0
+	}
+	if node.PeerID != l.usual {
+		l.usual = node.PeerID
+		l.table = leaderTable{}
+		l.dropLocked(func(string, *conn) bool { return true })
+	}
 }
 
-// refreshLeaders asks the node of the pool for the leaders, and connects to them.
-func (c *Client) refreshLeaders() {
-	l := &c.leaders
-	addrs, err := c.askForLeaders()
-	if err != nil {
-		l.setTable(0, nil, nil)
-	}
-	var dials sync.WaitGroup
-	for _, addr := range addrs {
-		dials.Go(func() { c.dialLeader(addr) })
-	}
-	dials.Wait()
-	c.askForTick(c.life) // or the next append would have to, because of the replies above
+// has reports whether there is a connection to a node.
+func (l *leaders) has(id string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.refreshing = false
-	l.refreshAt = time.Now().Add(leadersMaxAge)
+	return l.conns[id] != nil
 }
 
-// askForLeaders renews the table, and returns the addresses at which the leaders without a connection may be. Those of
-// Options.Addr are among them, because the address that a node reports may be of no use outside its network.
-func (c *Client) askForLeaders() (addrs []string, _ error) {
-	ctx, cancel := context.WithTimeout(c.life, c.o.DialTimeout)
-	defer cancel()
-	home, err := c.pool.get(ctx, readCall)
-	if err != nil {
-		return nil, err
-	}
-	v, err := home.ask(ctx, newCommand("ECLUSTER", "STATE"))
-	if err != nil {
-		return nil, err
-	}
-	cluster, err := clusterFrom(v)
-	if err != nil {
-		return nil, err
-	}
-	ids := make([]string, len(cluster.Buckets))
-	local := make([]bool, len(cluster.Buckets))
-	for i, b := range cluster.Buckets {
-		local[i] = slices.ContainsFunc(b.Replicas, func(r ClusterReplica) bool {
-			return r.Node == cluster.Node && r.State == "ok"
-		})
-	}
-	reported := map[string]string{} // addresses by id
-	for _, node := range cluster.Nodes {
-		for i, b := range cluster.Buckets {
-			isWanted := c.o.AppendToLeaders || !local[i]
-			if isWanted && b.Leader == node.Index && node.Index != cluster.Node && node.ID != uuid.Nil {
-				ids[i] = node.ID.String()
-				reported[ids[i]] = node.Address
-			}
-		}
-	}
-	useless := []string{"", home.addr}
-	for id, n := range c.leaders.setTable(home.node.Partitions, ids, local) {
-		delete(reported, id)
-		useless = append(useless, n.addr)
-	}
-	if len(reported) == 0 {
-		return nil, nil
-	}
-	addrs = slices.AppendSeq(slices.Clone(c.nodes.addrs), maps.Values(reported))
-	addrs = slices.DeleteFunc(addrs, func(addr string) bool { return slices.Contains(useless, addr) })
-	slices.Sort(addrs)
-	return slices.Compact(addrs), nil
+// lacks reports whether a node is a leader of the table, and has no connection.
+func (l *leaders) lacks(id string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.lacksLocked(id)
 }
 
-// dialLeader connects to an address, and keeps the connection if the node there is a leader that has none. The node's
-// id decides, because an address may lead to another store, as 127.0.0.1:9090 does on another machine.
-func (c *Client) dialLeader(addr string) {
-	n, err := c.dialNode(c.life, addr, 0, min(c.o.DialTimeout, quietMax), nil)
-	if err != nil {
-		if c.life.Err() == nil {
-			c.o.Logger.Warn("a leader may be out of reach, so commands are forwarded", "address", addr, "error", err)
-		}
-		return
-	}
-	if !c.leaders.adopt(n) {
-		n.close(errLeft)
-	}
+func (l *leaders) lacksLocked(id string) bool {
+	return id != "" && slices.Contains(l.table.ids, id) && l.conns[id] == nil
 }
 
 // adopt keeps a connection if it is needed, and reports whether it is.
 func (l *leaders) adopt(n *conn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	id := n.node.PeerID
-	if id == "" || !slices.Contains(l.ids, id) || l.conns[id] != nil {
+	if !l.lacksLocked(n.node.PeerID) {
 		return false
 	}
-	l.conns[id] = n
+	l.conns[n.node.PeerID] = n
 	go n.whenIdle(func() { l.dropOne(n) })
 	return true
 }
 
-// setTable replaces the table, and returns the connections that are still of use.
-func (l *leaders) setTable(partitions int, ids []string, local []bool) map[string]*conn {
-	l.drop(func(id string, n *conn) bool { return !slices.Contains(ids, id) || n.isDead() })
+// setTable replaces the table with one from the given node, and returns the connections that are still of use.
+func (l *leaders) setTable(from string, t leaderTable) map[string]*conn {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.partitions = partitions
-	l.ids = ids
-	l.local = local
+	if from != l.usual {
+		t = leaderTable{}
+	}
+	l.table = t
+	l.dropLocked(func(id string, n *conn) bool { return !slices.Contains(t.ids, id) || n.isDead() })
 	return maps.Clone(l.conns)
 }
 
@@ -240,6 +196,10 @@ func (l *leaders) setTable(partitions int, ids []string, local []bool) map[strin
 func (l *leaders) drop(which func(id string, n *conn) bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.dropLocked(which)
+}
+
+func (l *leaders) dropLocked(which func(id string, n *conn) bool) {
 	for id, n := range l.conns {
 		if which(id, n) {
 			delete(l.conns, id)

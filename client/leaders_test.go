@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/google/uuid"
@@ -24,6 +25,8 @@ type pair struct {
 	t  *testing.T
 	db *client.Client
 
+	isSilent atomic.Bool // node 1 answers nothing
+
 	mu          sync.Mutex // guards the fields below
 	nodes       [2]pairNode
 	cause       int64 // the tick of the last cause
@@ -32,26 +35,35 @@ type pair struct {
 	refusesDial bool // node 0 takes no further connection
 	onlyReads   bool // the client routes no appends
 	isMirrored  bool // node 0 has a replica of both buckets
+	options     func(*client.Options)
+	dialFault   error // of node 1
+	dials       int   // of node 1
 }
 
 type pairNode struct {
+	id       string
+	version  string
+	address  string // that it reports
 	refusal  string // of a cause
 	clock    int64
 	named    int64 // by the last command with AFTER_TICK
 	commands map[string]int
+	first    []string   // command
 	conns    []net.Conn // that are open
 }
 
 func newPair(t *testing.T, change func(*pair)) *pair {
-	p := &pair{t: t}
+	p := &pair{t: t, options: func(*client.Options) {}}
 	for i := range p.nodes {
-		p.nodes[i].commands = map[string]int{}
+		p.nodes[i] = pairNode{
+			id: pairNodeID(i), version: "0.12.0", address: fmt.Sprint("node:", i), commands: map[string]int{},
+		}
 	}
 	change(p)
 	p.db = open(t, "node:0", func(o *client.Options) {
 		o.AppendToLeaders = !p.onlyReads
-		o.RouteReads = true
 		o.Dial = p.dial
+		p.options(o)
 	})
 	return p
 }
@@ -84,13 +96,21 @@ func (p *pair) dial(_ context.Context, _, addr string) (net.Conn, error) {
 	if index == 0 && p.refusesDial {
 		return nil, errors.New("no room for another connection")
 	}
+	if index == 1 {
+		p.dials++
+		if p.dialFault != nil {
+			return nil, p.dialFault
+		}
+	}
 	near, far := net.Pipe()
 	node := &p.nodes[index]
 	node.conns = append(node.conns, far)
 	go func() {
 		c := &fakeConn{t: p.t, nc: far}
 		for cmd, ok := c.next(); ok; cmd, ok = c.next() {
-			c.write(p.answer(index, c, cmd))
+			if index == 0 || !p.isSilent.Load() {
+				c.write(p.answer(index, c, cmd))
+			}
 		}
 		p.locked(func() { node.conns = slices.DeleteFunc(node.conns, func(nc net.Conn) bool { return nc == far }) })
 	}()
@@ -118,12 +138,14 @@ func fields(pairs ...any) string {
 func pairNodeID(index int) string { return uuid.UUID{byte(index + 1)}.String() }
 
 func (p *pair) state() string {
-	var nodes, buckets, replicas []string
-	if p.isMirrored {
-		replicas = []string{fields("node", 0, "state", "ok", "entries_behind", 0, "behind_ms", 0)}
-	}
+	var nodes, buckets []string
+	replicaAt := func(node int) string { return fields("node", node, "state", "ok", "entries_behind", 0, "behind_ms", 0) }
 	for i := range 2 {
-		nodes = append(nodes, fields("node", i, "state", "up", "node_id", pairNodeID(i), "address", fmt.Sprint("node:", i),
+		replicas := []string{replicaAt(i)}
+		if p.isMirrored {
+			replicas = append(replicas, replicaAt(1-i))
+		}
+		nodes = append(nodes, fields("node", i, "state", "up", "node_id", pairNodeID(i), "address", p.nodes[i].address,
 			"version", "0.11.0", "up_ms", 1, "heard_ms", 1, "leads", 1, "reason", "", "role", "active", "copies", 1,
 			"zone", "", "demoted", 0, "bytes", 0, "free_bytes", 0))
 		buckets = append(buckets, fields("bucket", i, "state", "ok", "leader", i, "leader_ms", 1, "term", 1, "reason", "",
@@ -137,6 +159,9 @@ func (p *pair) answer(index int, c *fakeConn, cmd []string) string {
 	defer p.mu.Unlock()
 	node := &p.nodes[index]
 	node.commands[cmd[0]]++
+	if node.first == nil {
+		node.first = cmd
+	}
 	at := slices.Index(cmd, "AFTER_TICK")
 	switch {
 	case at >= 0 && (at != 1 && cmd[0] != "EAPPEND" || at < 3 && cmd[0] == "EAPPEND"):
@@ -148,19 +173,25 @@ func (p *pair) answer(index int, c *fakeConn, cmd []string) string {
 	node.clock++
 	switch cmd[0] {
 	case "HELLO":
-		return description("0.11.0", pairNodeID(index), 2)
+		return description(node.version, node.id, 2)
+	case "CLIENT":
+		if cmd[1] == "ROUTED" {
+			return string(resp3.AppendBulkString(nil, node.id))
+		}
 	case "ECLUSTER":
 		return p.state()
 	case "ETICK":
 		return fields("tick", node.clock)
 	case "ESVER":
 		p.showCause(node)
+		p.nodes[0].clock = p.cause // or node 1 would refuse
 		return ":0\r\n"
 	case "EREAD":
 		p.showCause(node)
 		if node.refusal != "" {
 			return "-" + node.refusal + "\r\n"
 		}
+		p.nodes[0].clock = p.cause
 		return "%2\r\n+has_more\r\n#f\r\n+events\r\n*1\r\n" + of(0)
 	case "ESUB":
 		p.subscriber = c
@@ -364,45 +395,4 @@ func TestAppendToLeaders_FailedDialGivesUpTheConnections(t *testing.T) {
 		p.locked(func() { closed = len(p.nodes[1].conns) == 0 })
 		return closed
 	})
-}
-
-func TestRouteReads_ReadBeforeEffect(t *testing.T) {
-	for name, effect := range pairEffects {
-		t.Run(name, func(t *testing.T) {
-			p := newPair(t, func(p *pair) { p.onlyReads = true })
-			eventually(t, func() bool { return p.scan() == nil && p.count(1, "EREAD") > 0 })
-			if err := effect(p); err != nil {
-				t.Fatal(err)
-			}
-			p.locked(func() {
-				if p.effect <= p.cause {
-					t.Errorf("the effect has the tick %d, and the event that was read %d", p.effect, p.cause)
-				}
-			})
-			if n := p.count(1, "EAPPEND"); n > 0 {
-				t.Errorf("the leader has got %d appends", n)
-			}
-		})
-	}
-}
-
-func TestRouteReads_OwnNodeServes(t *testing.T) {
-	for name, c := range map[string]struct {
-		change   func(*pair)
-		atLeader int
-	}{
-		"if it has a replica": {func(p *pair) { p.isMirrored = true }, 0},
-		"if the leader fails": {func(p *pair) { p.nodes[1].refusal = "UNAVAILABLE no quorum" }, 1},
-	} {
-		t.Run(name, func(t *testing.T) {
-			p := newPair(t, c.change)
-			eventually(t, func() bool { return p.append(1, "First") == nil && p.count(1, "EAPPEND") > 0 })
-			if err := errors.Join(p.scan(), p.scan()); err != nil {
-				t.Fatal(err)
-			}
-			if own, leader := p.count(0, "EREAD"), p.count(1, "EREAD"); own != 2 || leader != c.atLeader {
-				t.Errorf("the own node has got %d scans and the leader %d, want 2 and %d", own, leader, c.atLeader)
-			}
-		})
-	}
 }

@@ -39,8 +39,11 @@ type Options struct {
 	// takes one more connection to each node that leads. If a leader can't be reached, its appends take the usual way,
 	// as pipelines and all other commands do. An append still comes after all that this client has appended or read.
 	AppendToLeaders bool
-	// RouteReads sends the reads of a stream to the leader of its bucket if the client's own node has no replica of it,
-	// on the same connections as AppendToLeaders. That covers scans, versions, aggregates and decisions of one stream.
+	// DisableRoutedReads sends all reads to the client's usual node. By default, the reads of a stream go to the leader of
+	// its bucket if the usual node has no replica of it, on the same connections as AppendToLeaders. That covers scans,
+	// versions, aggregates and decisions of one stream, and keeps every guarantee of order.
+	DisableRoutedReads bool
+	// RouteReads has no effect: reads are routed unless DisableRoutedReads is set.
 	RouteReads bool
 
 	// DialTimeout is the time limit for connecting, including HELLO, 5 s.
@@ -106,9 +109,6 @@ func (o Options) withDefaults() (Options, error) {
 	}
 	return o, nil
 }
-
-// routes reports whether the client sends commands to other nodes than its own.
-func (o *Options) routes() bool { return o.AppendToLeaders || o.RouteReads }
 
 // quiet is quietMax, or less if the program is less patient.
 func (o *Options) quiet() time.Duration { return min(quietMax, o.ReplyTimeout/4) }

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 )
 
-// ticks keeps causes before their effects for a client that uses several nodes. Each append names the highest
+// ticks keeps causes before their effects for a client that appends at several nodes. Each append names the highest
 // tick that the client has got, and its reply has a new one. Other replies and pushes have none, so after those the
 // client asks its current node for a tick before it appends elsewhere.
 type ticks struct {
@@ -15,7 +15,7 @@ type ticks struct {
 	below   uint64 // the highest of the ticks that have come since, and were lower
 
 	received  backlog       // replies and pushes that highest may not stand for
-	atLeaders backlog       // appends and reads that the current node may not have heard of
+	atLeaders backlog       // appends that the current node may not have heard of
 	asking    chan struct{} // a lock: holds an element while a goroutine asks for a tick
 }
 
@@ -43,7 +43,7 @@ func (t *ticks) note(named, got uint64) {
 
 // noteReceived is called before the program gets a reply or a push without a tick.
 func (c *Client) noteReceived() {
-	if c.o.routes() {
+	if c.o.AppendToLeaders {
 		c.ticks.received.note()
 	}
 }
@@ -119,7 +119,7 @@ func (c *Client) askForTick(ctx context.Context) bool {
 	return true
 }
 
-// tellTick lets the current node catch up with the appends and reads at other nodes. It precedes the commands that name
+// tellTick lets the current node catch up with the appends at other nodes. It precedes the commands that name
 // no tick and may be appends: those of pipelines and of [Client.Do].
 func (c *Client) tellTick(ctx context.Context) error {
 	appends := &c.ticks.atLeaders

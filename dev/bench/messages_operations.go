@@ -42,7 +42,7 @@ var operations = []operation{
 	{name: "stream-wait", label: "`WaitStream`, 1 caller", prepare: (*service).catchUp,
 		pace: inAll(1), call: (*service).waitForStream},
 	{name: "read", label: "a read of a stream", pace: atEachNode(busyCallers), call: (*service).read},
-	{name: "routed-read", label: "the same with `RouteReads`",
+	{name: "routed-read", label: "the same, routed",
 		connect: (*service).connectRouted, prepare: (*service).learnRoutes,
 		pace: atEachNode(busyCallers), call: (*service).read},
 	{name: "one-url", label: "100 instances read, with one URL",

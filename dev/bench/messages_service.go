@@ -45,7 +45,7 @@ type service struct {
 // start connects the instances, defines the read models, and fills the streams.
 func (s *service) start(ctx context.Context) (err error) {
 	quiet := slog.New(slog.DiscardHandler) // each new read model would warn that it has no checkpoint
-	if s.instances, err = s.connectEach(client.Options{Logger: quiet}); err != nil {
+	if s.instances, err = s.connectEach(client.Options{Logger: quiet, DisableRoutedReads: true}); err != nil {
 		return err
 	}
 	for i := range serviceModels {
@@ -120,7 +120,7 @@ func (s *service) connectEach(o client.Options) ([]*client.Client, error) {
 }
 
 func (s *service) connectRouted() ([]*client.Client, error) {
-	return s.connectEach(client.Options{RouteReads: true})
+	return s.connectEach(client.Options{})
 }
 
 // withOneURL connects instances that all list the nodes in the same order. The clients of one process would agree on a
@@ -137,7 +137,7 @@ func withOneURL(query string) func(*service) ([]*client.Client, error) {
 			dial := func(ctx context.Context, network, name string) (net.Conn, error) {
 				return new(net.Dialer).DialContext(ctx, network, addresses[name])
 			}
-			return client.Options{Addr: strings.Join(names, ",") + query, Dial: dial}
+			return client.Options{Addr: strings.Join(names, ",") + query, Dial: dial, DisableRoutedReads: true}
 		})
 	}
 }

@@ -42,10 +42,10 @@ type scaleLoad struct {
 }
 
 var scaleLoads = []scaleLoad{
+	{"reads without routing", client.Options{DisableRoutedReads: true}, readAnyStream},
 	{"reads", client.Options{}, readAnyStream},
-	{"reads with `RouteReads`", client.Options{RouteReads: true}, readAnyStream},
-	{"cycles", client.Options{}, cycleOwnStream},
-	{"cycles with both options", client.Options{RouteReads: true, AppendToLeaders: true}, cycleOwnStream},
+	{"cycles without routing", client.Options{DisableRoutedReads: true}, cycleOwnStream},
+	{"cycles with `AppendToLeaders`", client.Options{AppendToLeaders: true}, cycleOwnStream},
 	{"appends", client.Options{}, appendToAnyStream},
 	{"appends with `AppendToLeaders`", client.Options{AppendToLeaders: true}, appendToAnyStream},
 }

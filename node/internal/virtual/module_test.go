@@ -71,7 +71,7 @@ func TestModuleAndRoutedReads(t *testing.T) {
 		}
 		h := &host{net: c.net, ip: net.IPv4(127, 0, 2, 1)}
 		db, err := client.New(client.Options{
-			Addr: strings.Join(addresses, ","), Dial: h.dial, TLS: c.clientTLS, RouteReads: true,
+			Addr: strings.Join(addresses, ","), Dial: h.dial, TLS: c.clientTLS,
 		})
 		r.must(err)
 		defer db.Close()
