@@ -189,7 +189,7 @@ async function asTenant(node, name) {
 async function replay(node, db) {
   const page = await openPage(node, 'admin', { permissions: ['clipboard-read', 'clipboard-write'] });
   for (const [group, place] of [[hostile[1], 0], ["it's $(exit 1) \r\u202e", 1]]) {
-    await db.sendCommand(['EGROUP', 'CREATE', group, 'FROM', 0, 'PREFIX', 'invoice-']);
+    await db.sendCommand(['EGROUP', 'CREATE', group, 'FROM', '0', 'PREFIX', 'invoice-']);
     await park(db, group, 'no such customer');
     await page.goto(`group?name=${encodeURIComponent(group)}`);
     await page.locator('summary', { hasText: 'Replay or discard' }).click();
@@ -239,7 +239,7 @@ async function main() {
   for (const path of ['./', 'consumers']) await ages(nodes[0], path);
 
   for (const [group, stream] of [['billing', 'invoice-'], ['shop-mail', '{shop}']]) {
-    await db.sendCommand(['EGROUP', 'CREATE', group, 'FROM', 0, 'PREFIX', stream]);
+    await db.sendCommand(['EGROUP', 'CREATE', group, 'FROM', '0', 'PREFIX', stream]);
     await db.sendCommand(['EAPPEND', `${stream}77`, 'InvoiceIssued', 'PAYLOAD', '{"customer":1044}']);
     await park(db, group, 'no such customer: 1044');
   }
