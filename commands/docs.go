@@ -60,6 +60,8 @@ prints both null and the empty string as an empty line, so the script can't tell
   replies below 1 MB. Otherwise the server stops reading commands, and both sides block until a timeout.
 - If one append is refused, as with BUSY, the later appends of the pipeline may still be stored. If you then repeat the
   refused one, it is stored after them. Where the order matters, give each append its EXPECTED_VERSION.
+- A read sees the earlier appends of its pipeline, and none of the later ones. A read of a stream does not wait for
+  appends with other partition keys, unless they have a condition.
 - If a pipeline reads a stream or partition twice, the second read never shows an older state than the first, on any
   node. That does not hold between two EGETs, nor for reads with BLOCK, nor for the events that a subscription pushes.
 - A pipeline is slow if EGETs alternate with other reads, because they wait for each other. Send the EGETs together.

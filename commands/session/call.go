@@ -24,6 +24,8 @@ type call struct {
 	runsAgain    bool // The reply is made anew when it is sent: see renewReply.
 	state        callState
 	req          request
+	extent       extent        // The request writes or can show this part of its bucket.
+	unrelated    uint64        // The request need not wait for so many commands directly before it. See followsAny.
 	subscription *subscription // The command has opened this subscription, which starts after the reply.
 	protoAfter   resp3.Proto   // The connection has this protocol after the command.
 	usualNode    *uint32       // The connection had this [commands.Conn.UsualNode] before the command.

@@ -71,7 +71,7 @@ func (s *Session) dispatch(c *call) {
 		s.countEvents(c, &c.req.append.Transaction)
 	}
 	s.chargeRate(c)
-	blocked := s.requests.blocks(&c.req)
+	blocked := s.isBlocked(c, &s.requests)
 	s.openRequest(c)
 	if blocked || c.req.order.awaitsEarlier() || s.awaitsPolicy(&c.req) || !s.fitsOutput(c, s.waitingHeavy > 0) {
 		if blocked {
@@ -156,7 +156,7 @@ func (s *Session) startWaiting() {
 		}
 		isOldest = false
 		if c.state == callWaiting {
-			blocked := s.requestsBefore.blocks(&c.req) || c.req.order.awaitsEarlier()
+			blocked := s.isBlocked(c, &s.requestsBefore) || c.req.order.awaitsEarlier()
 			if blocked || s.awaitsPolicy(&c.req) || !s.fitsOutput(c, late) {
 				late = late || c.req.heavy()
 			} else {

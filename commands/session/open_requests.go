@@ -1,9 +1,9 @@
 package session
 
-// openRequests counts, by bucket, the requests that the store has not completed. It decides
-// whether a new one has to wait (rule S15): a read waits for the earlier appends of its
-// connection to the same bucket, and an append for the earlier reads. So a pipelining client
-// reads its own earlier writes, and never its later ones.
+// openRequests counts, by bucket, the requests that the store has not completed, for rule S15: a read waits for the
+// earlier appends of its connection that can affect it, and an append for the earlier reads that it could affect. So a
+// pipelining client reads its own earlier writes, and never its later ones. Only if a bucket has both reads and appends
+// does the session compare their extents.
 //
 // Appends to the same bucket don't wait for each other: the bucket handles them in the order in
 // which they were sent, with a common sync. Nor do reads of single partitions (see readOrder), or searches
@@ -37,16 +37,22 @@ func (t *openRequests) count(r *request, n int) {
 	}
 }
 
-// blocks reports whether r has to wait for the counted requests, which are all earlier.
-func (t *openRequests) blocks(r *request) bool {
+// isBlocked reports whether the request of c has to wait for the requests that t counts, which are all earlier.
+func (s *Session) isBlocked(c *call, t *openRequests) bool {
+	r := &c.req
 	if t.alone > 0 || r.goesAlone() {
 		return t.all > 0
 	}
-	if r.append != nil {
-		return t.reads[r.bucket]+t.allReads > 0
-	}
 	if t.hasReadsBefore(r.scope) {
 		return true
+	}
+	return t.hasOtherKind(r) && s.followsAny(c)
+}
+
+// hasOtherKind reports whether the bucket of an append has reads, or whether the buckets of a read have appends.
+func (t *openRequests) hasOtherKind(r *request) bool {
+	if r.append != nil {
+		return t.reads[r.bucket]+t.allReads > 0
 	}
 	if r.bucket == allBuckets {
 		return t.allAppends > 0

@@ -13,6 +13,8 @@ type queryKind struct {
 	refusal func(*access.User, *event.Query) *commands.Error
 	// buckets says which buckets the query concerns. The session orders it with the appends to those buckets.
 	buckets bucketScope
+	// width says how much of those buckets the query can show.
+	width extentWidth
 	// scope says how the session orders the query with other reads.
 	scope readScope
 
@@ -30,14 +32,20 @@ var queryKinds = [...]queryKind{
 	event.GetEvent: {refusal: eventRefusal, buckets: everyBucket, needsSink: always, scope: oneEvent},
 	event.ScanStream: {
 		refusal: streamRefusal, buckets: partitionBucket, needsSink: hasLimit, hasStream: true, scope: onePartition,
+		width: oneKey,
 	},
 	event.ScanPartition: {
 		refusal: partitionScanRefusal, buckets: partitionBucket, needsSink: hasLimit, scope: onePartition,
+		width: wholePartition,
 	},
-	event.LastVersion:   {refusal: streamRefusal, buckets: partitionBucket, hasStream: true, scope: onePartition},
-	event.LastSequence:  {refusal: allStreamsRefusal, buckets: partitionBucket, scope: onePartition},
+	event.LastVersion: {
+		refusal: streamRefusal, buckets: partitionBucket, hasStream: true, scope: onePartition, width: oneKey,
+	},
+	event.LastSequence: {
+		refusal: allStreamsRefusal, buckets: partitionBucket, scope: onePartition, width: wholePartition,
+	},
 	event.Subscribe:     {refusal: subscriptionRefusal, buckets: subscriptionBuckets},
-	event.PullEvents:    {refusal: pullRefusal, buckets: everyBucket, needsSink: hasLimit, scope: manyPartitions},
+	event.PullEvents:    {refusal: pullRefusal, buckets: pullBuckets, needsSink: hasLimit, scope: manyPartitions},
 	event.ListStreams:   {refusal: prefixRefusal, buckets: everyBucket, needsSink: hasLimit, scope: manyPartitions},
 	event.SurveyBuckets: {refusal: noRefusal, buckets: everyBucket, aboutNode: true},
 	event.SurveyCluster: {refusal: noRefusal, buckets: everyBucket, aboutNode: true},
@@ -68,6 +76,7 @@ const (
 	everyBucket         bucketScope = iota + 1
 	partitionBucket                 // the bucket of Query.Partition
 	subscriptionBuckets             // the buckets of the sources of Query.Subscription
+	pullBuckets                     // the buckets of the sources of Query.Pull
 )
 
 // A queryCondition tells the queries of one kind apart. A nil condition holds for no query.

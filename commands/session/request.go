@@ -65,7 +65,7 @@ func (r *request) err() *error {
 	return &r.query.Err
 }
 
-// prepare sets the token, the partition and the bucket of the request of c, and clears the fields of the answer.
+// prepare sets the token, the partition, the bucket and the extent of the request of c, and clears its answer.
 func (s *Session) prepare(c *call) {
 	r := &c.req
 	if a := r.append; a != nil {
@@ -78,6 +78,7 @@ func (s *Session) prepare(c *call) {
 		t := &a.Transaction
 		t.Partition = route.PartitionOf(t.Key, s.partitions)
 		r.bucket = int(s.store.Bucket(t.Partition))
+		c.extent = extentOfAppend(t)
 		return
 	}
 	q := r.query
@@ -94,13 +95,16 @@ func (s *Session) prepare(c *call) {
 	if kind.hasStream {
 		q.Partition = route.PartitionOf(q.Stream.Key, s.partitions)
 	}
-	switch kind.buckets {
-	case everyBucket:
-		r.bucket = allBuckets
-	case partitionBucket:
+	c.extent = extentOfQuery(q)
+	switch {
+	case kind.buckets == partitionBucket, isSearchOfPartition(q):
 		r.bucket = int(s.store.Bucket(q.Partition))
-	case subscriptionBuckets:
-		r.bucket = s.bucketOf(q.Subscription)
+	case kind.buckets == subscriptionBuckets:
+		r.bucket = s.bucketOf(q.Subscription.Sources)
+	case kind.buckets == pullBuckets:
+		r.bucket = s.bucketOf(q.Pull.Sources)
+	default:
+		r.bucket = allBuckets
 	}
 	if q.Kind == event.ListStreams {
 		s.planListing(r)

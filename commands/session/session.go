@@ -3,8 +3,9 @@
 //
 // A [Session] cuts the incoming bytes into commands and sends the replies in the order of the commands, whatever the
 // order in which the store answers. The appends of a pipeline run concurrently, so that they share one sync of the
-// disk. A read waits for the earlier appends of its connection to the same bucket, and an append waits for the earlier
-// reads. The session also checks rights, bounds the memory of its client, and guards the node against added modules.
+// disk. A read waits for the earlier appends of its connection that can affect it, and an append waits for the earlier
+// reads that it could affect. The session also checks rights, bounds the memory of its client, and guards the node
+// against added modules.
 //
 // The package does nothing in the background, reads no clock and does no I/O. It is not API.
 package session
@@ -204,11 +205,11 @@ func (s *Session) start() {
 	s.pushProto = s.conn.Proto
 }
 
-// bucketOf returns the bucket that all sources of a subscription are in, or allBuckets.
-func (s *Session) bucketOf(f *event.Subscription) int {
-	b := s.store.Bucket(f.Sources[0].Partition)
-	for i := range f.Sources {
-		if s.store.Bucket(f.Sources[i].Partition) != b {
+// bucketOf returns the bucket that all sources are in, or allBuckets.
+func (s *Session) bucketOf(sources []event.Source) int {
+	b := s.store.Bucket(sources[0].Partition)
+	for i := range sources {
+		if s.store.Bucket(sources[i].Partition) != b {
 			return allBuckets
 		}
 	}

@@ -52,7 +52,7 @@ func TestSession_AppendsOfAPipelineRunSideBySide(t *testing.T) {
 	}
 }
 
-func TestSession_ReadWaitsForEarlierAppendsOfItsBucket(t *testing.T) {
+func TestSession_ReadWaitsForEarlierAppends(t *testing.T) {
 	h := newHarness(t, commands.Builtin(), sessiontest.NewStore(), commands.Options{})
 	h.Input(sessiontest.Lines(`
 		EAPPEND orders Made
@@ -79,7 +79,7 @@ func TestSession_ReadWaitsForEarlierAppendsOfItsBucket(t *testing.T) {
 	}
 }
 
-func TestSession_AppendWaitsForEarlierReadsOfItsBucket(t *testing.T) {
+func TestSession_AppendWaitsForEarlierReads(t *testing.T) {
 	f := func(pipeline string, started ...string) {
 		t.Helper()
 		h := newHarness(t, commands.Builtin(), sessiontest.NewStore(), commands.Options{})

@@ -9,7 +9,7 @@ import (
 // A replica whose timer ticks, heartbeats and votes waited behind them would lose its leadership, or depose its leader.
 //
 // Appends overtake, too, since credits bound them and a gateway only queues them. A session sends none while an earlier
-// read of the bucket is open (rule S15). All other events of a sender keep their order.
+// read is open that it could affect (rule S15). All other events of a sender keep their order.
 func Overtakes(to actor.ID, ev *actor.Event) bool {
 	if to.Role != actor.Replica || ev.Kind == actor.Stop {
 		return false

@@ -200,8 +200,8 @@ func DrawLastSequence(g *world.Gen, p event.PartitionID, selector string) *world
 }
 
 // A read shows the log as it was at one point between call and return (rules D3, D4): whole
-// transactions (rule D2) and nothing that is not in the log (rule D6). It shows all that was
-// acknowledged earlier on its connection and nothing that was sent later there (rule S15).
+// transactions (rule D2) and nothing that is not in the log (rule D6). It shows the earlier
+// appends of its connection, and none of the later ones (rule S15).
 
 // checkLast checks ESVER and EPSEQ.
 func checkLast(w *world.World, req *world.Request) *model.Violation {
@@ -322,7 +322,7 @@ func checkFirst(w *world.World, req *world.Request, records []*model.Record, sho
 	named := route.PartitionOf(uuid.UUID(req.Selection.ID), m.PartitionCount)
 	w.Checked("S14 first")
 	for _, r := range records {
-		there := r.Step <= req.Call || r.Step <= req.Conn.AckedStep[m.BucketOf(r.Partition)]
+		there := r.Step <= req.SeesUpTo(m.BucketOf(r.Partition))
 		if there && !r.Trimmed.Happened() && shown.Partition != named &&
 			(r.Partition == named || r.Partition < shown.Partition) {
 			return model.Violated("S14 first", "%s shows the event of partition %d, but one with that id was in partition "+

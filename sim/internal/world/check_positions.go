@@ -162,7 +162,7 @@ func (ck *PositionChecker) timeRange(req *Request, bucket int, since int64, unti
 		unsure = unsure || r.CorrectedAt > req.Call ||
 			r.Commit != r.Stored && req.Conn.Machine.Checkers.Ranges.hadCorruptRange[bucket] &&
 				ck.Excuse("pause in a corrupt range")
-		reached = reached || !older || unsure || r.Step > max(req.Call, req.Conn.AckedStep[bucket])
+		reached = reached || !older || unsure || r.Step > req.SeesUpTo(bucket)
 		if !reached {
 			from.Lo = PlaceBehind(r)
 		}
@@ -237,7 +237,7 @@ func (ck *PositionChecker) PullFrom(req *Request, p *Pulled, bucket int, until u
 		return from
 	}
 	for _, r := range ReadBy(ck.Model, bucket, p) {
-		if r.Step <= max(req.Call, req.Conn.AckedStep[bucket]) &&
+		if r.Step <= req.SeesUpTo(bucket) &&
 			!req.Conn.Machine.Checkers.Ranges.endsBefore(bucket, r.Index) {
 			from.Lo = PlaceBehind(r)
 		}

@@ -83,9 +83,8 @@ func (ck *ReplyChecker) checkRefused(req *Request) *model.Violation {
 type StepRange struct{ From, To, entry uint64 }
 
 // StepRange returns when a read, or the decision about an append, may have looked at
-// the log. A read sees the earlier appends of its connection. An append is decided
-// directly after them in the order of the log, which may be long before they are
-// visible.
+// the log. A read sees the earlier appends of its connection that can affect it. An append is decided
+// directly after those to its bucket in the order of the log, which may be long before they are visible.
 func (req *Request) StepRange(m *model.Model) StepRange {
 	iv := StepRange{From: req.Call, To: req.Return + 1}
 	if req.Append != nil {
@@ -95,9 +94,9 @@ func (req *Request) StepRange(m *model.Model) StepRange {
 	if req.Selection.Kind != event.ListStreams {
 		iv.entry = req.entryShownBefore(req.Selection.Partition)
 	}
-	for b, step := range req.Conn.AckedStep {
+	for b := range m.Buckets {
 		if req.concerns(m, b) {
-			iv.From = max(iv.From, step)
+			iv.From = max(iv.From, req.SeesUpTo(b))
 		}
 	}
 	for _, later := range req.Conn.Waiting {
@@ -105,7 +104,9 @@ func (req *Request) StepRange(m *model.Model) StepRange {
 		if ap == nil || later.Bad || ap.Landed == nil || len(ap.Attempts) > 1 || !req.concerns(m, m.BucketOf(ap.Partition)) {
 			continue
 		}
-		iv.To = min(iv.To, ap.Step)
+		if req.isOrderedWith(later) {
+			iv.To = min(iv.To, ap.Step)
+		}
 	}
 	return iv
 }
@@ -138,7 +139,7 @@ func LengthsIn(records []*model.Record, iv StepRange) []int {
 // MustSee says whether a record was visible when a read was sent, or to an earlier request of its connection.
 func (req *Request) MustSee(m *model.Model, r *model.Record) bool {
 	shown := req.entryShownBefore(r.Partition)
-	return r.Step <= max(req.Call, req.Conn.AckedStep[m.BucketOf(r.Partition)]) || shown > 0 && r.Index <= shown
+	return r.Step <= req.SeesUpTo(m.BucketOf(r.Partition)) || shown > 0 && r.Index <= shown
 }
 
 // CheckAbsent checks the answer that no event has an id. records are those that have it.

@@ -132,8 +132,8 @@ func TestCheck_First(t *testing.T) {
 	f(record(low, 2), record(named, 2), "S14", same)
 	f(record(high, 2), record(named, 2), "S14", same)
 	f(record(high, 2), record(low, 6), "", same) // it came while the node looked
-	f(record(high, 2), record(low, 6), "S14", func(req *Request) { req.Conn.AckedStep[0] = 6 })
-	m.Conn.AckedStep[0] = 0
+	f(record(high, 2), record(low, 6), "S14", func(req *Request) { (&Request{Conn: req.Conn, Return: 7}).NoteAck(0, 6) })
+	m.Conn.writes = nil
 	corruption := func(*Request) { m.World.Machines[0].CorruptBuckets[0] = true }
 	f(record(high, 2), record(low, 2), "", corruption)
 	f(record(high, 2), record(low, 2), "S14", func(req *Request) { req.NoExcuse = true; corruption(req) })

@@ -251,7 +251,7 @@ func (c *Client) connect() bool {
 	id := m.Node.Connect()
 	c.Conn = &Conn{w: c.World, client: c, Machine: m, ID: id, life: m.Process.Life, Proto: resp3.RESP2,
 		protoNow: resp3.RESP2, activeAt: c.World.Sched.Now(),
-		AckedStep: make([]uint64, c.World.Knobs.Buckets), AckedIndex: make([]uint64, c.World.Knobs.Buckets)}
+		AckedIndex: make([]uint64, c.World.Knobs.Buckets)}
 	c.Conn.checker = sessionChecker{Run: c.World.Run, cn: c.Conn}
 	m.Conns[id] = c.Conn
 	c.World.Counters.Add("connections", 1)

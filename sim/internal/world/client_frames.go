@@ -153,7 +153,7 @@ func (cn *Conn) subscriptionOpened(sub *Subscription, v *resp3.Value) *model.Vio
 // before the later ones (rule S15).
 func (cn *Conn) stepsOf(req *Request, bucket int) StepRange {
 	m := cn.w.Model
-	iv := StepRange{From: max(req.Call, cn.AckedStep[bucket]), To: cn.w.Sched.Steps() + 1}
+	iv := StepRange{From: req.SeesUpTo(bucket), To: cn.w.Sched.Steps() + 1}
 	for _, f := range cn.frames { // replies that have not reached the client
 		if f.replyTo != nil && f.replyTo.Append != nil && !f.value.IsError() && f.replyTo.Append.Landed != nil &&
 			f.replyTo.concerns(m, bucket) {

@@ -62,7 +62,7 @@ func NewHandmade(t tester, traffic *Traffic) *Handmade {
 func (h *Handmade) newConn() *Conn {
 	cn := &Conn{
 		w: h.World, client: h.World.Clients[0], Machine: h.World.Machines[0], Proto: resp3.RESP3, protoNow: resp3.RESP3,
-		AckedStep: make([]uint64, 1), AckedIndex: make([]uint64, 1),
+		AckedIndex: make([]uint64, 1),
 	}
 	cn.checker = sessionChecker{Run: h.World.Run, cn: cn}
 	return cn
