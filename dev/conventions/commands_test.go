@@ -25,7 +25,8 @@ var runners = map[string][]runner{
 	"guides/changes.md":   {runBy("clients/python/tests/test_changes.py", "import", "restore")},
 	"guides/embedding.md": {runBy(".ci/install", "go mod init")},
 	"guides/import-export.md": {
-		runBy(e2e+"clients/guides_test.go", "> events.jsonl", "sierradb import", "gaps", "new.ids"),
+		runBy(e2e+"clients/guides_test.go", "> events.jsonl", "sierradb import", "gaps", "> rest.jsonl",
+			"deleted.ids", "new:9090 rest.jsonl"),
 		runBy(e2e+"clients/guides_linux_test.go", "psql"),
 		runBy(e2e+"clients/analysts_test.go", "## Events for analysts"),
 	},

@@ -103,9 +103,9 @@ func TestImportGuide(t *testing.T) {
 	e2e.NeedPrograms(t, "bash", "jq")
 	from, to, sh := e2e.Start(t, ""), e2e.Start(t, ""), e2e.StartShell(t)
 	page := e2e.ReadPage(t, guidesFolder+"import-export.md")
-	page = strings.NewReplacer("old:9090", from.Addr, "new:9090", to.Addr).Replace(page)
+	addresses := strings.NewReplacer("old:9090", from.Addr, "new:9090", to.Addr)
 	steps := e2e.ReadSteps(t, page)
-	run := func(text string) string { return sh.Run(t, e2e.StepWith(t, steps, text).Script) }
+	run := func(text string) string { return sh.Run(t, addresses.Replace(e2e.StepWith(t, steps, text).Script)) }
 	const id = "3f2b8c1e-5d0b-4a53-9f0e-2f1d6a7b9c44"
 	old := e2e.Dial(t, from.Addr)
 	old.Must(t, "EAPPEND", "order-1", "Placed", "EVENT_ID", id)
@@ -113,14 +113,21 @@ func TestImportGuide(t *testing.T) {
 	run("> events.jsonl")
 	run("sierradb import")
 	old.Must(t, "ETRIM", "order-1", "MAXLEN", "1")
+	old.Must(t, "EAPPEND", "order-1", "Shipped")
+	run("> rest.jsonl")
+	run("deleted.ids")
+	if got := sh.Run(t, "cat deleted.ids\n"); got != id+" order-1\n" {
+		t.Errorf("the events to delete are %q", got)
+	}
+	target := e2e.Dial(t, to.Addr)
+	target.Must(t, "ETRIM", "order-1", "MAXLEN", "1")
+	run("new:9090 rest.jsonl")
+	if version := target.Must(t, "ESVER", "order-1"); version.Int != 2 {
+		t.Errorf("after the second import, the stream has version %d", version.Int)
+	}
 	run("> events.jsonl")
 	if got := run("gaps"); got != "order-1\n" {
 		t.Errorf("the streams with deleted events are %q", got)
 	}
-	run("new.ids")
-	if got := sh.Run(t, "cat deleted.ids\n"); got != id+" order-1\n" {
-		t.Errorf("the events to delete are %q", got)
-	}
-	run("sierradb import")
 	sh.Run(t, "sierradb import --address "+to.Addr+" - <<'END'\n"+e2e.Fenced(t, page, "json")+"END\n")
 }

@@ -20,6 +20,7 @@ type boundedReader struct {
 	filter     *filterFlags
 	partitions int
 	ends       []event.Place // by bucket
+	reached    string        // the position behind the events that pages has last returned
 }
 
 // An oldEvent is the place of an event from before the start. The zero oldEvent is none.
@@ -59,11 +60,13 @@ func (r *boundedReader) isAnyNew(places []event.Place) bool {
 	return !slices.EqualFunc(places, r.ends, func(at, end event.Place) bool { return at.Compare(end) <= 0 })
 }
 
-// pages returns all events. Pages are faster than events with positions, so it takes them until one has a new event.
-func (r *boundedReader) pages(ctx context.Context) iter.Seq2[client.Page, error] {
+// pages returns the events behind a position. Pages are faster than events with positions, so it takes them until one
+// has a new event.
+func (r *boundedReader) pages(ctx context.Context, from string) iter.Seq2[client.Page, error] {
 	return func(yield func(client.Page, error) bool) {
-		at, hasRest := client.Start, false
-		for page, err := range r.db.Pages(ctx, r.filter.narrow(client.All()).UntilEnd(), at) {
+		r.reached = from
+		hasRest := false
+		for page, err := range r.db.Pages(ctx, r.filter.narrow(client.All()).UntilEnd(), from) {
 			var places []event.Place
 			if err == nil {
 				places, err = r.placesOf(page.Position)
@@ -72,15 +75,16 @@ func (r *boundedReader) pages(ctx context.Context) iter.Seq2[client.Page, error]
 			if hasRest || !yield(page, err) || err != nil {
 				break
 			}
-			at = page.Position
+			r.reached = page.Position
 		}
 		if !hasRest {
 			return
 		}
-		for e, err := range r.events(ctx, at, func(string) {}) {
+		for e, err := range r.events(ctx, r.reached, func(passed string) { r.reached = passed }) {
 			if !yield(client.Page{Events: []client.Event{e}}, err) {
 				return
 			}
+			r.reached = e.Position
 		}
 	}
 }

@@ -77,10 +77,21 @@ func TestBoundedReader_SkipsNothing(t *testing.T) {
 				}
 			}
 			events := 0
-			for page, err := range r.pages(t.Context()) {
+			for page, err := range r.pages(t.Context(), client.Start) {
 				must(t, err)
 				events += len(page.Events)
 			}
+			rest, reached := 0, r.reached
+			lateEnds := r.ends
+			r.ends = ends[transactions-1]
+			for page, err := range r.pages(t.Context(), reached) {
+				must(t, err)
+				rest += len(page.Events)
+			}
+			if events+rest != each*transactions {
+				t.Fatalf("with %s, %d events follow the first %d", filter, rest, events)
+			}
+			r.ends = lateEnds
 			files, err := openRowFiles(vfs.NewMem(vfs.MemOptions{}), filter.String())
 			must(t, err)
 			w := rowWriter{files: files, fileBytes: 1, meter: newMeter(io.Discard, "export"), unused: new(unusedFilter)}

@@ -6,7 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
+
+	"github.com/google/uuid"
 
 	"sierradb/cmd/sierradb/internal/textfile"
 	"sierradb/internal/base/wording"
@@ -16,58 +19,78 @@ import (
 // whether the file is complete. The header lists the streams with gaps, so that even the import of a pipe can stop
 // before it appends.
 
-// frameVersion is that of the header that export writes, and the only one that import reads.
-const frameVersion = 1
+// The versions of the header. An export with --after has its own, since a release that doesn't check it must refuse it.
+const (
+	wholeVersion     = 1
+	continuedVersion = 2
+)
 
-// A frameLine is the first or the last line of a framed export. It has one of the two fields.
+// A frameLine is a line of a framed export that is no event. It has one of the fields.
 type frameLine struct {
-	Export *frameHeader `json:"export,omitempty"`
-	End    *frameEnd    `json:"end,omitempty"`
+	Export  *frameHeader `json:"export,omitempty"`
+	Deleted []eventRef   `json:"deleted,omitempty"` // some events of the earlier export; such lines follow the header
+	End     *frameEnd    `json:"end,omitempty"`
 }
 
 type frameHeader struct {
-	Version  int     `json:"version"`
-	Time     string  `json:"time"`
-	Filtered bool    `json:"filtered"`
-	Gaps     gapList `json:"gaps,omitzero"`
+	Version  int       `json:"version"`
+	Time     string    `json:"time"`
+	Filtered bool      `json:"filtered"`
+	Gaps     gapList   `json:"gaps,omitzero"`
+	After    *eventRef `json:"after,omitempty"` // Last of the export that this one continues
 }
 
 type frameEnd struct {
 	Events int64   `json:"events"`
 	Gaps   gapList `json:"gaps,omitzero"` // only if deletions during the export have outdated those of the header
+
+	// An export of whole streams has the fields for --after.
+	Position string    `json:"position,omitempty"`
+	Filter   string    `json:"filter,omitempty"`
+	Last     *eventRef `json:"last,omitempty"` // the last event of this export or, if it has none, of an earlier one
 }
+
+// An eventRef names an exported event.
+type eventRef struct {
+	Stream string    `json:"stream"`
+	Key    uuid.UUID `json:"key"`
+	ID     uuid.UUID `json:"id"`
+}
+
+// deletedPerLine is how many deleted events a line lists at most.
+const deletedPerLine = 1000
 
 // headerStart is how the header line begins.
 const headerStart = `{"export":`
 
-// writeHeader writes the header line. It writes the start before it looks for gaps, so that no interruption leaves a
-// file that looks like that of an empty store.
-func writeHeader(w io.Writer, filtered bool, findGaps func() (gapList, error)) (gapList, error) {
+// writeHeader writes the header line, and the lines of the deleted events. It writes the start before it checks the
+// events, so that no interruption leaves a file that looks like that of an empty store.
+func writeHeader(w io.Writer, h frameHeader, check func() (gapList, []eventRef, error)) (gapList, error) {
 	if _, err := io.WriteString(w, headerStart); err != nil {
 		return gapList{}, err
 	}
-	gaps, err := findGaps()
+	gaps, deleted, err := check()
 	if err != nil {
 		return gaps, err
 	}
-	header, err := json.Marshal(frameHeader{frameVersion, string(appendTime(nil, time.Now())), filtered, gaps})
+	h.Time, h.Gaps = string(appendTime(nil, time.Now())), gaps
+	header, err := json.Marshal(h)
 	if err == nil {
 		_, err = fmt.Fprintf(w, "%s}\n", header)
+	}
+	for some := range slices.Chunk(deleted, deletedPerLine) {
+		if err == nil {
+			err = encodeLine(w, frameLine{Deleted: some})
+		}
 	}
 	return gaps, err
 }
 
-func (l frameLine) gaps() gapList {
-	if l.Export != nil {
-		return l.Export.Gaps
-	}
-	return l.End.Gaps
-}
-
-// parseFrameLine reads a line that is invalid as an event. If it is no header or end line either, that error stands.
+// parseFrameLine reads a line that is invalid as an event. If it is no frameLine either, that error stands.
 func parseFrameLine(text []byte, invalid error) (l frameLine, err error) {
 	var fields map[string]json.RawMessage
-	if json.Unmarshal(text, &fields) != nil || len(fields) != 1 || isAbsent(fields["export"]) && isAbsent(fields["end"]) {
+	if json.Unmarshal(text, &fields) != nil || len(fields) != 1 ||
+		isAbsent(fields["export"]) && isAbsent(fields["end"]) && !bytes.HasPrefix(fields["deleted"], []byte("[")) {
 		return l, invalid
 	}
 	if json.Unmarshal(text, &l) != nil {
@@ -78,8 +101,8 @@ func parseFrameLine(text []byte, invalid error) (l frameLine, err error) {
 
 // A frameCheck follows the framed exports in a file. There may be several, with plain lines between them.
 type frameCheck struct {
-	required bool                // plain lines are refused
-	onGaps   func(gapList) error // may be nil
+	required bool                  // plain lines are refused
+	onFrame  func(frameLine) error // may be nil
 
 	seen     bool  // the file has had a header
 	header   int   // the line of the header whose end line is still to come, or 0
@@ -89,19 +112,20 @@ type frameCheck struct {
 
 const exportAgain = "export or copy the file again"
 
-// takeFrameLine checks a header or an end line.
+// takeFrameLine checks a line that is no event.
 func (f *frameCheck) takeFrameLine(l frameLine, line int) error {
 	switch {
 	case l.Export != nil && f.header > 0:
 		return f.errTruncated()
-	case l.Export != nil && l.Export.Version != frameVersion:
-		return fmt.Errorf("the export has version %d, and this release reads version %d: import it with the release "+
-			"that wrote it", l.Export.Version, frameVersion)
+	case l.Export != nil && l.Export.Version != wholeVersion && l.Export.Version != continuedVersion:
+		return fmt.Errorf("the export has version %d, and this release reads versions %d and %d: import it with the "+
+			"release that wrote it", l.Export.Version, wholeVersion, continuedVersion)
 	case l.Export != nil:
-		*f = frameCheck{required: f.required, onGaps: f.onGaps, seen: true, header: line, filtered: l.Export.Filtered}
+		*f = frameCheck{required: f.required, onFrame: f.onFrame, seen: true, header: line, filtered: l.Export.Filtered}
 	case f.header == 0:
-		return errors.New("an export ends here, but its header line is missing, and events may be missing too: " +
-			"import the whole file")
+		return errors.New("this line belongs to an export whose header line is missing, and events may be missing " +
+			"too: import the whole file")
+	case l.End == nil:
 	case l.End.Events != f.events:
 		return fmt.Errorf("the export that begins in line %d was written with %s, but has %d: %s; if a script "+
 			"adds or removes events on purpose, export with --plain",
@@ -110,10 +134,10 @@ func (f *frameCheck) takeFrameLine(l frameLine, line int) error {
 		f.header = 0
 		f.filtered = false
 	}
-	if f.onGaps == nil {
+	if f.onFrame == nil {
 		return nil
 	}
-	return f.onGaps(l.gaps())
+	return f.onFrame(l)
 }
 
 // takeEvent counts the line of an event.

@@ -35,7 +35,8 @@ func framedExport(t *testing.T) []string {
 	framed := exportedWithFrame(t, source)
 	if !strings.HasPrefix(framed[0], `{"export":{"version":1,"time":"20`) ||
 		!strings.HasSuffix(framed[0], `Z","filtered":false}}`+"\n") ||
-		!slices.Equal(framed[1:], append(exported(t, source), `{"end":{"events":12}}`+"\n")) {
+		!slices.Equal(framed[1:13], exported(t, source)) || len(framed) != 14 ||
+		!strings.HasPrefix(framed[13], `{"end":{"events":12,"position":"`) {
 		t.Fatalf("the framed export is %q", framed)
 	}
 	return framed
@@ -59,9 +60,9 @@ func TestImport_IncompleteFramedFile(t *testing.T) {
 	f("begins in line 15 is truncated after 3 events", framed, framed[:4])
 	f("was written with 12 events, but has 11", framed[:5], framed[6:])
 	f("was written with 12 events, but has 13", framed[:4], history(1), framed[4:])
-	f("line 10: an export ends here, but its header line is missing", framed[4:])
+	f("line 10: this line belongs to an export whose header line is missing", framed[4:])
 	f("line 3: expected a complete JSON object", framed[:2], []string{"{\n"}, framed[2:])
-	f("has version 2", []string{strings.Replace(framed[0], ":1,", ":2,", 1)}, framed[1:])
+	f("has version 3", []string{strings.Replace(framed[0], ":1,", ":3,", 1)}, framed[1:])
 	f(`unknown field "end"`, []string{strings.Replace(framed[1], "{", `{"end":{},`, 1)})
 
 	var packed bytes.Buffer

@@ -58,11 +58,12 @@ func (l gapList) String() string {
 
 // A gapFinder follows the versions of all streams through a read. It knows a stream by a hash, to save memory.
 type gapFinder struct {
-	seed     maphash.Seed
-	next     map[uint64]uint64 // the version that continues each stream
-	index    map[uint64]int    // in gaps.Streams, or beyond its end
-	gaps     gapList
-	versions int64 // how many events the streams have had, with deleted ones
+	seed      maphash.Seed
+	next      map[uint64]uint64 // the version that continues each stream
+	index     map[uint64]int    // in gaps.Streams, or beyond its end
+	gaps      gapList
+	versions  int64 // how many events the streams have had, with deleted ones
+	continues bool  // the read begins behind an earlier export, so a stream may begin at any version
 }
 
 func newGapFinder() *gapFinder {
@@ -75,7 +76,10 @@ func (f *gapFinder) hash(stream string, key uuid.UUID) uint64 {
 
 func (f *gapFinder) take(e *client.Event) {
 	stream := f.hash(e.Stream, e.PartitionKey)
-	next := f.next[stream]
+	next, isKnown := f.next[stream]
+	if f.continues && !isKnown {
+		next = e.Version
+	}
 	f.next[stream] = e.Version + 1
 	f.versions += int64(e.Version + 1 - next)
 	if !e.IsErased() && (e.Version == next || isSnapshot(e)) {

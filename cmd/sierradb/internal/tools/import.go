@@ -68,6 +68,9 @@ also refuses an export that lacks some events of a stream because they were
 deleted. That stream's aggregate would load a wrong state. To import such an
 export anyway, add --accept-gaps. import deletes nothing. For streams that were
 imported before, it reports the events that the store has and the file lacks.
+
+import refuses an export with --after until the store has all events of the
+earlier export, and shows none of those that the source has deleted since.
 `,
 	args:        []string{"FILE"},
 	piped:       true,
@@ -160,7 +163,7 @@ func (c *importCall) run() (int, error) {
 	if err != nil {
 		return 0, withLoginAdvice(err)
 	}
-	frames := frameCheck{required: c.framed, onGaps: func(l gapList) error { return c.checkIncomplete(ctx, db, l) }}
+	frames := frameCheck{required: c.framed, onFrame: func(l frameLine) error { return c.checkFrameLine(ctx, db, l) }}
 	im := newImporter(db)
 	defer func() { im.db.Close() }() // it may have connected again
 	im.times.connectAs = c.connectAs
@@ -186,7 +189,7 @@ func (c *importCall) run() (int, error) {
 		return 0, fmt.Errorf("%s: %w; nothing was appended", name, err)
 	}
 	if im.reread != nil {
-		frames.onGaps = nil // the first reading has checked them
+		frames.onFrame = nil // the first reading has checked them
 	}
 	err = im.importAll(ctx, transactionsIn(file, frames))
 	for _, warning := range im.doubts.warnings() {

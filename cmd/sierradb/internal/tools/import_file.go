@@ -31,6 +31,7 @@ type lineGroup struct {
 	size     int    // of all their lines
 	events   []client.NewEvent
 	filtered bool // it is part of a framed export with a filter
+	isLast   bool // of a framed export
 	tagged   bool // one of the events has tags
 	// tagStream is the id of a stream that ETAPPEND would read as the option TAG of the event before.
 	tagStream string
@@ -116,13 +117,16 @@ func (r *transactionReader) take(text []byte, isLast bool) (complete *lineGroup,
 	return complete, r.open.add(e, len(text))
 }
 
-// takeFrameLine takes a header or an end line, either of which ends a transaction.
+// takeFrameLine takes a line that is no event, and so ends a transaction.
 func (r *transactionReader) takeFrameLine(l frameLine) (complete *lineGroup, err error) {
 	if err := r.frames.takeFrameLine(l, r.line); err != nil {
 		return nil, err
 	}
 	complete = r.open
 	r.open = nil
+	if complete != nil {
+		complete.isLast = l.End != nil
+	}
 	return complete, nil
 }
 

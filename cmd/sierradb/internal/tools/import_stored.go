@@ -76,7 +76,7 @@ func (im *importer) findPart(ctx context.Context, g *lineGroup) (rest *lineGroup
 		versions = append(versions, version)
 	}
 	if stored := len(versions); stored < len(g.events) {
-		switch taken, err := im.hasAnyID(ctx, g.events[stored:]); {
+		switch taken, err := hasAnyID(ctx, im.db, g.events[stored:]); {
 		case err != nil:
 			return nil, err
 		case taken || stored == 0:
@@ -85,7 +85,7 @@ func (im *importer) findPart(ctx context.Context, g *lineGroup) (rest *lineGroup
 		}
 		rest = &lineGroup{
 			line: g.line, size: g.size, events: g.events[stored:], streams: g.streams[stored:], filtered: g.filtered,
-			isRest: true,
+			isRest: true, isLast: g.isLast,
 		}
 		g.events, g.streams = g.events[:stored], g.streams[:stored]
 	}
@@ -107,7 +107,7 @@ func (im *importer) storedVersion(
 	case !found && s.first == 0:
 		return 0, false, nil
 	case !found:
-		found, err = im.hasAnyID(ctx, []client.NewEvent{e})
+		found, err = hasAnyID(ctx, im.db, []client.NewEvent{e})
 		return s.first - 1, found, err
 	case !isStoredAs(e, &stored):
 		return 0, false, fmt.Errorf("event %s differs from the stored one, which is version %d of stream %q: "+
@@ -132,10 +132,10 @@ func isStoredAs(e client.NewEvent, stored *client.Event) bool {
 }
 
 // hasAnyID reports whether the partition of some events knows one of their ids, even as that of a trimmed event.
-func (im *importer) hasAnyID(ctx context.Context, events []client.NewEvent) (bool, error) {
+func hasAnyID(ctx context.Context, db *client.Client, events []client.NewEvent) (bool, error) {
 	events = slices.Clone(events)
 	events[0].Expected = impossible
-	_, err := im.db.AppendTransaction(ctx, events[0].PartitionKey, events...)
+	_, err := db.AppendTransaction(ctx, events[0].PartitionKey, events...)
 	switch {
 	case errors.Is(err, client.ErrWrongVersion):
 		return false, nil

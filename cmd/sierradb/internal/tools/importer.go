@@ -161,6 +161,10 @@ func (im *importer) store(ctx context.Context, groups []*lineGroup) error {
 
 // nextPipeline returns the first transactions, as many as may be sent at once.
 func (im *importer) nextPipeline(groups []*lineGroup) []*lineGroup {
+	// The last transaction of an export waits for all others, so that it proves their import: see checkEarlierImport.
+	if before := slices.IndexFunc(groups[1:], func(g *lineGroup) bool { return g.isLast }); before >= 0 {
+		groups = groups[:before+1]
+	}
 	first := im.queues.bucketOf(groups[0])
 	change := slices.IndexFunc(groups, func(g *lineGroup) bool { return im.queues.bucketOf(g) != first })
 	if change >= 0 && !im.readers.mayMixBuckets(im.db) {

@@ -3,6 +3,7 @@
 import time
 
 from for_models import rebuild_model
+from manual import Section
 from models import Model
 from steps import Steps
 from store import Store
@@ -25,12 +26,8 @@ class Migration:
         values = {"old": self.old.db, "new": self.new.db, "Path": self.old.folder.joinpath}
         self.steps = Steps(shop, f"{PAGE}#migrate-with-little-downtime", self.names, **values)
 
-    def export(self):
-        Steps(self.shop, f"{PAGE}#export", self.names).follow({})
-
-    def run_import(self):
+    def run_import(self, block):
         steps = Steps(self.shop, f"{PAGE}#import", self.names)
-        block = steps.section.block_with("sierradb import --address")
         try:
             steps.run(block)
         except Fault as refusal:
@@ -40,8 +37,8 @@ class Migration:
             steps.run(block)
 
     def copy(self):
-        self.export()
-        self.run_import()
+        Steps(self.shop, f"{PAGE}#export", self.names).follow({})
+        self.run_import(Section(f"{PAGE}#import").block_with("sierradb import --address"))
 
     def build_models(self):
         """The service that builds them also creates its groups."""
@@ -63,7 +60,6 @@ class Migration:
         shop.finish_jobs()
         shop.stop_readers()
         shop.is_behind = is_behind
-        self.export()
 
     def repeat_deletions(self, block):
         self.steps.run(block)
@@ -73,9 +69,9 @@ class Migration:
         for group in self.shop.groups.values():
             Steps(self.shop, f"{PAGE}#migrate-with-little-downtime", group.example_names(), db=self.new.db).run(block)
 
-    def switch(self):
+    def switch(self, block):
         shop = self.shop
-        self.run_import()
+        self.run_import(block)
         self.old.stop()
         shop.store = self.new
         shop.models = self.models
@@ -122,7 +118,7 @@ def migrate(shop):
         "Stop the writers": migration.stop_writers,
         "for line in": migration.repeat_deletions,
         "EGROUP DROP": migration.drop_groups,
-        "Import the second export": migration.switch,
+        "sierradb import": migration.switch,
         "EGROUP CREATE": migration.create_groups,
         "rebuild that model": migration.rebuild_models,
         "Set the retention policies again": migration.start,

@@ -1,0 +1,167 @@
+package tools
+
+import (
+	"bytes"
+	"compress/gzip"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/uuid"
+
+	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/node"
+)
+
+func saveLines(t *testing.T, name string, lines ...[]string) {
+	t.Helper()
+	must(t, os.WriteFile(name, []byte(strings.Join(slices.Concat(lines...), "")), 0o600))
+}
+
+// exportedAfter returns the export that continues some earlier ones.
+func exportedAfter(t *testing.T, addr string, earlier []string, flags ...string) []string {
+	t.Helper()
+	saveLines(t, "earlier.jsonl", earlier)
+	return exportedWithFrame(t, addr, append(flags, "--after", "earlier.jsonl")...)
+}
+
+// deletedIn returns the events that an export lists as deleted.
+func deletedIn(lines []string) (ids []uuid.UUID) {
+	for _, line := range lines {
+		l, _ := parseFrameLine([]byte(line), io.EOF)
+		for _, e := range l.Deleted {
+			ids = append(ids, e.ID)
+		}
+	}
+	return ids
+}
+
+func TestExportAfter_PiecesMakeTheWhole(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for seed, flags := range [][]string{nil, {"--prefix", "{k1}", "--prefix", "{k2}"}} {
+		random := rand.New(rand.NewPCG(uint64(seed), 0))
+		source, target := serving(t, node.Options{Buckets: 4}), serving(t, node.Options{Buckets: 2})
+		pieces := exportedWithFrame(t, source, flags...)
+		for round, transactions := range []int{9, 0, 1, 9} {
+			for range transactions {
+				key := fmt.Sprintf("{k%d}", random.IntN(5))
+				due := 1900000000000 + random.IntN(1000)
+				do(t, source, "EMAPPEND", key, key+"a", "Planned", "DUE", due, key+"b", "Noted")
+			}
+			if round == 3 {
+				flags = append(flags, "--no-deletions")
+			}
+			piece := exportedAfter(t, source, pieces, flags...)
+			want := fmt.Sprint(len(piece)-2, " events appended and 0 already there")
+			importLines(t, target, piece, cmdline.ExitOK, want)
+			pieces = append(pieces, piece...)
+		}
+		events := func(addr string, flags ...string) (lines []string) {
+			for _, line := range exported(t, addr, flags...) {
+				line, _, _ = strings.Cut(line, `"transaction"`) // an import gives new ids to transactions
+				lines = append(lines, line)
+			}
+			return lines
+		}
+		if got, want := events(target), events(source, flags[:len(flags)-1]...); !slices.Equal(got, want) ||
+			!strings.Contains(got[0], `"due"`) {
+			t.Errorf("the target has %q, want %q", got, want)
+		}
+	}
+}
+
+func TestImport_RefusesAPieceWithoutTheEarlierOnes(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const importEarlier = "import the earlier export to its end first"
+	source, target := servingCustomer(t), serving(t, node.Options{Buckets: 1})
+	do(t, source, "EAPPEND", "other", "Made")
+	first := exportedWithFrame(t, source)
+	empty := exportedAfter(t, source, first)
+	do(t, source, "EAPPEND", "customer", "Left")
+	third := exportedAfter(t, source, slices.Concat(first, empty))
+	importLines(t, target, third, cmdline.ExitError, importEarlier)
+
+	// The store refuses an event of the first piece, in the same batch as the last one.
+	blocked := serving(t, node.Options{Buckets: 1})
+	do(t, blocked, "EAPPEND", "{customer}other", "Made", "EVENT_ID", movedID(1))
+	importLines(t, blocked, first, cmdline.ExitError, "IDCONFLICT")
+	importLines(t, blocked, third, cmdline.ExitError, importEarlier)
+
+	importLines(t, target, first, cmdline.ExitOK, "4 events appended")
+	do(t, target, "ETRIM", "other", "MAXLEN", 0)
+	importLines(t, target, third, cmdline.ExitOK, "1 event appended")
+	importLines(t, target, third, cmdline.ExitOK, "0 events appended and 1 already there")
+}
+
+func TestExportAfter_ListsDeletions(t *testing.T) {
+	for name, c := range map[string]struct {
+		deletion []any
+		want     []uuid.UUID
+	}{
+		"trimmed":      {[]any{"ETRIM", "customer", "MAXLEN", 2}, []uuid.UUID{movedID(0)}},
+		"erased":       {[]any{"EERASE", movedID(2)}, []uuid.UUID{movedID(2)}},
+		"whole stream": {[]any{"ETRIM", "customer", "MAXLEN", 0}, []uuid.UUID{movedID(0), movedID(1), movedID(2)}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			source, target := servingCustomer(t), servingCustomer(t)
+			first := exportedWithFrame(t, source)
+			do(t, source, c.deletion...)
+			do(t, source, "EAPPEND", "other", "Made")
+			if got := deletedIn(exportedAfter(t, source, first, "--no-deletions")); got != nil {
+				t.Errorf("--no-deletions lists %v", got)
+			}
+			second := exportedAfter(t, source, first)
+			if got := deletedIn(second); !slices.Equal(got, c.want) {
+				t.Errorf("the export lists %v, want %v", got, c.want)
+			}
+			importLines(t, target, second, cmdline.ExitError, "the source has deleted event "+c.want[0].String())
+			do(t, target, c.deletion...)
+			importLines(t, target, second, cmdline.ExitOK, "1 event appended")
+		})
+	}
+}
+
+func TestImport_RefusesAGapBetweenPieces(t *testing.T) {
+	t.Chdir(t.TempDir())
+	source, target := servingCustomer(t), servingCustomer(t)
+	first := exportedWithFrame(t, source)
+	do(t, source, "EMAPPEND", "{customer}", "customer", "Lost", "customer", "Kept")
+	do(t, source, "ETRIM", "customer", "MAXLEN", 1)
+	do(t, target, "ETRIM", "customer", "MAXLEN", 0)
+	second := exportedAfter(t, source, first)
+	importLines(t, target, second, cmdline.ExitError, customerHasGaps)
+	importLines(t, target, second, cmdline.ExitOK, "1 event appended", "--accept-gaps")
+}
+
+func TestExportAfter_ChecksTheEarlierFile(t *testing.T) {
+	t.Chdir(t.TempDir())
+	source := servingCustomer(t)
+	first := exportedWithFrame(t, source)
+	f := func(code int, want string, earlier []string, flags ...string) {
+		t.Helper()
+		saveLines(t, "earlier.jsonl", earlier)
+		wantStderr(t, code, want, append([]string{"export", "-a", source, "--after", "earlier.jsonl"}, flags...)...)
+	}
+	f(cmdline.ExitError, "is truncated after 3 events", first[:4])
+	f(cmdline.ExitError, "was written with 3 events, but has 2", slices.Concat(first[:2], first[3:]))
+	f(cmdline.ExitError, "does not say where it ends", first[1:4])
+	f(cmdline.ExitError, "does not say where it ends", exportedWithFrame(t, source, "--events", "Moved"))
+	f(cmdline.ExitError, "give both the same filter", first, "--prefix", "c")
+	f(cmdline.ExitError, "another store or a restored one", exportedWithFrame(t, servingCustomer(t)))
+	f(cmdline.ExitError, "join all earlier exports", exportedAfter(t, source, first))
+	f(cmdline.ExitError, "join all earlier exports", slices.Concat(first, first))
+	f(cmdline.ExitOK, "", exportedAfter(t, source, first), "--no-deletions")
+	f(cmdline.ExitUsage, "leave out --rows, --plain", first, "--plain")
+	wantStderr(t, cmdline.ExitUsage, "add --after FILE", "export", "--no-deletions")
+
+	var packed bytes.Buffer
+	zip := gzip.NewWriter(&packed)
+	_, err := io.WriteString(zip, strings.Join(first, ""))
+	must(t, err, zip.Close())
+	f(cmdline.ExitOK, "", []string{packed.String()})
+}
