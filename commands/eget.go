@@ -64,7 +64,7 @@ func (c *eget) Run(call *Call) {
 
 // Event implements [event.Sink].
 func (c *eget) Event(ev *event.Event) bool {
-	if call := c.call; !call.session.IsDisconnected() && !call.session.Reserve(encode.EventSize(ev)) {
+	if call := c.call; !call.state.IsDisconnected && !call.session.Reserve(encode.EventSize(ev)) {
 		return false
 	}
 	c.call.Event(ev)

@@ -6,6 +6,7 @@ import (
 	"sierradb/commands/internal/encode"
 	"sierradb/commands/internal/link"
 	"sierradb/commands/resp3"
+	"sierradb/core/actor"
 	"sierradb/core/event"
 )
 
@@ -25,6 +26,8 @@ type Page struct {
 	dealt       *event.Dealt // of a consumer group: the receipt that goes with the next event
 	packed      packing
 	withTrimmed bool // the reply may have the field trimmed
+
+	hooks actor.Hooks // those of the session, which would cost a call for each event
 }
 
 // headRoom is the size of the longest header: "%2\r\n+has_more\r\n#t\r\n+events\r\n*", a
@@ -41,7 +44,7 @@ const (
 func (b *Page) Begin(c *Call) {
 	*b = Page{
 		c: c, streams: b.streams, pull: b.pull, position: b.position, dealt: b.dealt, packed: b.packed,
-		withTrimmed: b.withTrimmed,
+		withTrimmed: b.withTrimmed, hooks: c.Env().Hooks,
 	}
 	b.packed.drop()
 	var room [headRoom]byte
@@ -61,7 +64,7 @@ func (b *Page) BeginPull(c *Call, p *event.Pull) {
 // always fits.
 func (b *Page) Event(ev *event.Event) bool {
 	c := b.c
-	if c.session.IsDisconnected() {
+	if c.state.IsDisconnected {
 		b.events++ // there is no client any more: accept the one event that always fits
 		return b.events == 1
 	}
@@ -72,7 +75,8 @@ func (b *Page) Event(ev *event.Event) bool {
 	if b.events == 0 {
 		c.session.GrowReply()
 	}
-	n := len(c.state.Buf) + b.packed.size() + encode.EventSize(ev) + b.position + b.tailSize()
+	tail := b.tailSize()
+	n := len(c.state.Buf) + b.packed.size() + encode.EventSize(ev) + b.position + tail
 	if b.dealt != nil {
 		n += len(b.dealt.Reason) + len(b.dealt.Run)
 	}
@@ -91,7 +95,7 @@ func (b *Page) Event(ev *event.Event) bool {
 		}
 	}
 	was := len(c.state.Buf)
-	if b.events > 0 && c.Env().Hooks.Buggify("commands/cut-page") {
+	if b.events > 0 && b.hooks.Buggify("commands/cut-page") {
 		b.cutByBytes = true
 		return false
 	}
@@ -110,7 +114,7 @@ func (b *Page) Event(ev *event.Event) bool {
 	default:
 		c.Event(ev)
 	}
-	if b.events > 0 && len(c.state.Buf)+b.tailSize() > c.link.options.ReplyMax {
+	if b.events > 0 && len(c.state.Buf)+tail > c.link.options.ReplyMax {
 		c.state.Buf = c.state.Buf[:was]
 		b.cutByBytes = true
 		c.Env().Hooks.Sometimes("commands/page-cut-by-bytes")

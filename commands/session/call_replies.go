@@ -16,8 +16,6 @@ func (c *call) GrowReply() {
 	}
 }
 
-func (c *call) IsDisconnected() bool { return c.s.disconnected }
-
 func (c *call) HasGivenUp() bool { return c.s.hasGivenUp }
 
 func (c *call) PositionMax(sources []event.Source) int { return c.s.positionMax(sources) }

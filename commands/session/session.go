@@ -232,7 +232,9 @@ func (s *Session) disconnect() {
 	s.noteClosed(0)
 	s.unsubscribeAll()
 	for seq := s.head; seq != s.tail; seq++ {
-		s.at(seq).stopTask()
+		c := s.at(seq)
+		c.IsDisconnected = true
+		c.stopTask()
 	}
 	s.pipeline = pipeline{}
 	s.spare = nil

@@ -17,6 +17,7 @@ type handle struct {
 func (s *logFile) newHandle(f vfs.File) *handle {
 	reader := segment.NewReader(f, s.name(), s.number, s.seed)
 	reader.Judge, reader.Timeline = s.bucket.deletions.current, s.bucket.deletions.current
+	reader.Corrects = &s.bucket.deletions.current.HasTimeline
 	reader.Outlines = s.bucket.opts.Outlines
 	reader.Terms = s.bucket.sharedTerms
 	return &handle{file: f, reader: reader}

@@ -13,10 +13,16 @@ import (
 type Current struct {
 	set     atomic.Pointer[Set]
 	changes atomic.Uint64
+
+	// HasTimeline is set before the first timeline that corrects a time.
+	HasTimeline atomic.Bool
 }
 
 // Set makes a snapshot the newest deletions.
 func (c *Current) Set(s *Set) {
+	if s != nil && len(s.timeline) > 0 {
+		c.HasTimeline.Store(true)
+	}
 	c.set.Store(s)
 	c.changes.Add(1)
 }

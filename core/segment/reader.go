@@ -20,6 +20,8 @@ type Reader struct {
 	Judge Judge
 	// Timeline, if it is set before the Reader is shared, lets each [Cursor] show the commit times of events.
 	Timeline Timeline
+	// Corrects, if it is set with Timeline, is false while that corrects no time. It saves a scan a call for each event.
+	Corrects *atomic.Bool
 	// Outlines, if it is set before the Reader is shared, lets each [Cursor] read large transactions in blocks.
 	Outlines *Outlines
 	// Terms, if it is set before the Reader is shared, makes the frames of replaced entries count as corrupt.
@@ -78,7 +80,7 @@ func (r *Reader) With(a *vfs.Attempt) *Reader {
 		return r
 	}
 	with := &Reader{
-		Judge: r.Judge, Timeline: r.Timeline, Outlines: r.Outlines, Terms: r.Terms,
+		Judge: r.Judge, Timeline: r.Timeline, Corrects: r.Corrects, Outlines: r.Outlines, Terms: r.Terms,
 		name: r.name, number: r.number, seed: r.seed, attempt: a,
 	}
 	with.file.Store(r.file.Load())

@@ -23,6 +23,8 @@ type Call struct {
 	Guarded bool  // the module is not a built-in one, so the session guards the node against it
 	Keyless error // why the append of a Func has got no partition key
 
+	IsDisconnected bool // the connection is lost
+
 	// Form is that of the reply. HELLO and CLIENT COMMIT-TIMES change only the replies to later commands.
 	encode.Form
 
@@ -88,8 +90,6 @@ type Replies interface {
 	LacksMemory() bool
 	// GrowReply gives a page that begins a buffer of the size of recent replies.
 	GrowReply()
-	// IsDisconnected reports whether the connection is lost.
-	IsDisconnected() bool
 	// HasGivenUp reports whether the client has probably timed out.
 	HasGivenUp() bool
 	// PositionMax returns the most bytes that a position of some sources takes in a reply, with its name.
