@@ -1,11 +1,8 @@
 package commands
 
 import (
-	"bytes"
 	"slices"
 	"strings"
-
-	"github.com/google/uuid"
 
 	"sierradb/core/event"
 	"sierradb/core/route"
@@ -69,10 +66,9 @@ type emappend struct {
 	tagged      bool // it is ETAPPEND
 	req         event.Append
 	events      []event.NewEvent
-	count       int         // of the events in the input
-	eventsMax   int         // for how many the session has memory; 0: it sets no limit
-	unversioned int         // index of the first event without EXPECTED_VERSION, -1 if all have one
-	ids         []uuid.UUID // given by the client; used during Parse only
+	count       int // of the events in the input
+	eventsMax   int // for how many the session has memory; 0: it sets no limit
+	unversioned int // index of the first event without EXPECTED_VERSION, -1 if all have one
 	wants       replyFields
 	strict      bool // the condition has STRICT
 	packed      bool // see emappend_packed.go
@@ -101,7 +97,6 @@ func (c *emappend) Parse(a *Args) error {
 	c.events, c.count = c.events[:0], 0
 	c.unversioned = -1
 	c.hasDue = false
-	c.ids = c.ids[:0]
 	var unless *event.AppendCondition
 	if c.tagged {
 		unless, c.strict = a.condition()
@@ -121,7 +116,7 @@ func (c *emappend) Parse(a *Args) error {
 		} else if c.lacksMemory() {
 			return nil
 		}
-		c.events, c.ids = slices.Grow(c.events, c.count), slices.Grow(c.ids, c.count)
+		c.events = slices.Grow(c.events, c.count)
 		c.count = 0
 	}
 	for first := true; first || a.More(); first = false {
@@ -150,11 +145,8 @@ func (c *emappend) Parse(a *Args) error {
 			c.unversioned = len(c.events)
 		}
 		c.events = append(c.events, ev)
-		if ev.GivenID {
-			c.ids = append(c.ids, ev.ID)
-		}
 	}
-	if id, found := c.duplicateID(); found {
+	if id, found := event.DuplicateID(c.events); found {
 		a.Fail(Errorf(InvalidArg, "event id %s is given to two events, expected different ids", id))
 	}
 	c.req.Transaction.Events = c.events
@@ -181,17 +173,6 @@ func (c *emappend) option(a *Args, ev *event.NewEvent) bool {
 	a.eventDue(ev)
 	c.hasDue = true
 	return c.option(a, ev)
-}
-
-// duplicateID finds an event id that was given twice.
-func (c *emappend) duplicateID() (id uuid.UUID, found bool) {
-	slices.SortFunc(c.ids, func(a, b uuid.UUID) int { return bytes.Compare(a[:], b[:]) })
-	for i := 1; i < len(c.ids); i++ {
-		if c.ids[i] == c.ids[i-1] {
-			return c.ids[i], true
-		}
-	}
-	return uuid.Nil, false
 }
 
 func (c *emappend) Run(call *Call) {
@@ -300,7 +281,6 @@ func (c *emappend) reset() {
 	clear(c.events)
 	if cap(c.events) > keepEvents {
 		c.events = nil
-		c.ids = nil
 		c.req = event.Append{}
 	}
 	c.req.Transaction = event.Transaction{}

@@ -19,6 +19,7 @@ type uncommitted struct {
 	streams      map[streamRef]uncommittedVersion
 	mostStreams  int              // that streams has held; a map keeps that size
 	ids          map[idRef]uint64 // index of the entry that carries the event
+	mostIDs      int              // as mostStreams
 	events       proposedEvents
 	stalled      bool             // see Evaluator.IsStalled
 	versionUndo  []versionChange  // of the batch, in order
@@ -152,8 +153,12 @@ func (t *uncommitted) dropUpTo(index uint64) {
 	if t.events.lastIndex() <= index && len(t.streams)*clearedEach >= t.mostStreams {
 		clear(t.streams)
 	}
+	t.mostIDs = max(t.mostIDs, len(t.ids))
+	if t.events.lastIndex() <= index && len(t.ids)*clearedEach >= t.mostIDs {
+		clear(t.ids)
+	}
 	events := t.events.all()
-	for i := 0; i < len(events) && events[i].index <= index; i++ {
+	for i := 0; i < len(events) && events[i].index <= index && len(t.streams)+len(t.ids) > 0; i++ {
 		ev := &events[i]
 		isOutdated := i+1 < len(events) && events[i+1].streamRef == ev.streamRef
 		if len(t.streams) > 0 && !isOutdated && t.streams[ev.streamRef].index <= index {
