@@ -71,11 +71,14 @@ func (a *Args) PartitionKey() uuid.UUID {
 	if !ok {
 		return uuid.Nil
 	}
+	a.keyOwner, _ = inBraces(w)
+	if owner := unsafeString(a.keyOwner); a.keyOwner != nil && event.CheckStream(owner) == nil {
+		return a.defaultKeyOf(owner)
+	}
 	key, ok := parseKey(w)
 	if !ok {
 		a.invalid(name, "a UUID or a stream id in braces, as in {order-9}", w)
 	}
-	a.keyOwner, _ = inBraces(w)
 	return key
 }
 

@@ -24,6 +24,14 @@ func AppendBody(
 func (s CommitTime) AppendBody(
 	dst []byte, txn *event.Transaction, first event.Sequence, assigned []event.Assigned, index, commit uint64,
 ) []byte {
+	return s.AppendBodyWith(dst, txn, first, assigned, index, commit, nil)
+}
+
+// AppendBodyWith is AppendBody with a cache of derived keys, which may be nil.
+func (s CommitTime) AppendBodyWith(
+	dst []byte, txn *event.Transaction, first event.Sequence, assigned []event.Assigned, index, commit uint64,
+	keys *KeyCache,
+) []byte {
 	count := len(txn.Events)
 	if count == 0 || count > event.EventsMax || count != len(assigned) || commit >= index {
 		panic("segment: a transaction has 1 to 65535 events, all placed, and an index above the commit index")
@@ -37,7 +45,7 @@ func (s CommitTime) AppendBody(
 	}
 	derived := len(route.TagOf(txn.Events[0].Stream)) == len(txn.Events[0].Stream)
 	if !txn.Home {
-		derived = isDerivedKey(txn.Events[0].Stream, txn.Key)
+		derived = isDerivedKey(txn.Events[0].Stream, txn.Key, keys)
 	}
 	if derived {
 		flags |= bodyDerived

@@ -179,7 +179,7 @@ func FuzzBody(f *testing.F) {
 		if len(placed) != body.Count {
 			t.Fatalf("%d events, %d announced", len(placed), body.Count)
 		}
-		if data[0]&bodyDerived == 0 && isDerivedKey(txn.Events[0].Stream, body.Key) {
+		if data[0]&bodyDerived == 0 && isDerivedKey(txn.Events[0].Stream, body.Key, nil) {
 			return // a derived key may be written out; we just never do
 		}
 		if data[0]&bodyTagged != 0 && !needsTagLists(&txn) {

@@ -194,9 +194,11 @@ func TestDecodeFrame_NoAllocation(t *testing.T) {
 
 func TestDerives(t *testing.T) {
 	for _, stream := range []string{"a", "order-1", string(bytes.Repeat([]byte("x"), event.StreamMax))} {
-		if !isDerivedKey(stream, route.KeyOf(stream)) || isDerivedKey(stream, route.KeyOf("b")) ||
-			isDerivedKey(stream, uuid.Nil) {
-			t.Errorf("isDerivedKey(%q) is wrong", stream)
+		for _, keys := range []*KeyCache{nil, NewKeyCache(1)} {
+			if !isDerivedKey(stream, route.KeyOf(stream), keys) || isDerivedKey(stream, route.KeyOf("b"), keys) ||
+				isDerivedKey(stream, uuid.Nil, keys) {
+				t.Errorf("isDerivedKey(%q) is wrong", stream)
+			}
 		}
 	}
 	c := NewKeyCache(64)

@@ -11,12 +11,16 @@ import (
 )
 
 // isDerivedKey reports whether key is the partition key that route.KeyOf derives from the
-// stream id. Such keys are version 5 UUIDs.
-func isDerivedKey(stream string, key uuid.UUID) bool {
-	if key[6]>>4 != 5 || len(stream) > event.StreamMax {
+// stream id. Such keys are version 5 UUIDs. keys may be nil.
+func isDerivedKey(stream string, key uuid.UUID, keys *KeyCache) bool {
+	switch {
+	case key[6]>>4 != 5 || len(stream) > event.StreamMax:
 		return false
+	case keys == nil:
+		return route.KeyOf(stream) == key
 	}
-	return route.KeyOf(stream) == key
+	keys.text = append(keys.text[:0], stream...)
+	return keys.keyOf(keys.text) == key
 }
 
 // KeyCache caches the partition keys derived from stream ids. A log names the same streams
@@ -28,6 +32,7 @@ type KeyCache struct {
 	entriesMax int       // the number of entries to which it may grow
 	misses     int       // since it last grew
 	last       *keyEntry // that was found last: the events of a scan often have the same stream
+	text       []byte    // scratch of isDerivedKey
 }
 
 type keyEntry struct {
