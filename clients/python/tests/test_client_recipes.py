@@ -30,7 +30,7 @@ def test_recipes(server: Server, capsys: pytest.CaptureFixture[str], caplog: pyt
 def test_id_from(case: dict[str, Any]) -> None:
     assert id_from(case["cause"], case["purpose"]) == case["gives"]
     if once := case.get("once"):
-        cause = Cause(lineage_of(case["cause"], b""), once["group"], once["key"])
+        cause = Cause(case["cause"], once["group"], once["key"])
         assert cause.id_of(once["step"], once["n"]) == case["gives"]
 
 

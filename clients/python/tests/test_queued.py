@@ -2,7 +2,7 @@
 
 import asyncio
 import sqlite3
-from contextlib import closing
+from contextlib import closing, nullcontext
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -105,3 +105,26 @@ def test_a_runner_wakes_a_wait(db: SierraDB, address: str, database: Path, strea
     asyncio.run(main())
     assert values_in(database) == [1, 2, 3]
     assert pauses[0].result(timeout=0) is None
+
+
+@pytest.mark.parametrize("framework", ["engine", "session", "django"])
+def test_a_framework_sends_the_queue(db: SierraDB, database: Path, stream: str, framework: str) -> None:
+    if framework == "django":
+        settings = pytest.importorskip("django.conf").settings
+        if not settings.configured:
+            settings.configure()
+        options = {"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": database}}
+        mark = "%s"
+        connect = partial(nullcontext, pytest.importorskip("django.db.utils").ConnectionHandler(options)["default"])
+    else:
+        mark = "?"
+        engine = pytest.importorskip("sqlalchemy").create_engine(f"sqlite:///{database}")
+        connect = engine.connect if framework == "engine" else pytest.importorskip("sqlalchemy.orm").sessionmaker(engine)
+
+    def handle(sql: Any, e: Any) -> None:
+        sql.queue(f"INSERT INTO moves VALUES ({mark})", [e.data.cents])
+        if e.version > 0:
+            sql.queue("UPDATE moves SET value = 10 * value")
+
+    db.read_model("m", connect, **cases(stream, handle)).catch_up()
+    assert values_in(database) == [100, 200, 30]

@@ -17,10 +17,11 @@ from ._strict import Strictness
 class Cause:
     """What the views of one cause share."""
 
-    lineage: Lineage
+    id: str
     group: str = ""  # of a job, and empty for a request
     key: str = ""  # the partition key of a job
     origin: str = ""  # the idempotency key of a job
+    raw_metadata: bytes = b""  # of a job
     steps: dict[str, object] = field(default_factory=dict)  # the call that has taken each
     calls: set[object] = field(default_factory=set)  # those that have not ended
     succeeded: set[str] = field(default_factory=set)  # steps
@@ -29,6 +30,11 @@ class Cause:
     def __reduce__(self) -> tuple[type[None], tuple[()]]:
         """A pickled or deep copy of a job has no cause, because it would not know the steps that others take."""
         return type(None), ()
+
+    @property
+    def lineage(self) -> Lineage:
+        """Most handlers never need it, so their jobs' metadata is not parsed."""
+        return lineage_of(self.id, self.raw_metadata) if self.raw_metadata else Lineage(self.id, self.id, None)
 
     def note_failure(self, step: str | None) -> None:
         """`step` is None if the call has not got its step, so that no success of that step makes up for it."""
@@ -40,7 +46,7 @@ class Cause:
 
     def id_of(self, step: str, n: int) -> str:
         """The id of the event with the index `n` in the transaction of a step."""
-        return id_from(self.origin or self.lineage.id, f"{self.group} {self.key} {step} {n}")
+        return id_from(self.origin or self.id, f"{self.group} {self.key} {step} {n}")
 
 
 def _caller() -> object:
@@ -56,7 +62,7 @@ running_job: ContextVar[tuple[str, ...]] = ContextVar("sierradb job", default=()
 
 def as_cause(job: Job, group: str) -> Cause:
     """Lets `once` take a job, whose ids are those of `group`."""
-    cause = Cause(lineage_of(job.id, job.raw_metadata), group, job.key, job.idempotency_key)
+    cause = Cause(job.id, group, job.key, job.idempotency_key, job.raw_metadata)
     vars(job)["_cause"] = cause
     return cause
 
@@ -80,4 +86,4 @@ def cause_of(strictness: Strictness, given: Job | str | uuid.UUID, strict: bool 
     if id in running_job.get():
         mistake = "once has got the id of a job, so the ids of two groups can collide and the lineage is lost"
         strictness.suspect(f"{mistake}; pass the job itself, or strict=False", strict)
-    return Cause(Lineage(id, id, None))
+    return Cause(id)

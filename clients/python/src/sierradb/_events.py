@@ -426,8 +426,12 @@ def check_order(events: Sequence[New], takes_tags: bool) -> None:
 
 def event(e: dict[bytes, Any], position: str = "", more: bool = False) -> Event:
     """The event that a reply has."""
+    return event_with(fields_of(e, position, more))
+
+
+def fields_of(e: dict[bytes, Any], position: str = "", more: bool = False) -> dict[str, Any]:
     tags = e.get(b"tags")
-    fields = {
+    return {
         "id": e[b"event_id"].decode(),
         "stream": e[b"stream_id"].decode(),
         "name": e[b"event_name"].decode(),
@@ -445,7 +449,6 @@ def event(e: dict[bytes, Any], position: str = "", more: bool = False) -> Event:
         "key": e[b"partition_key"].decode(),
         "transaction": e[b"transaction_id"].decode(),
     }
-    return event_with(fields)
 
 
 def event_with(fields: dict[str, Any]) -> Event:

@@ -11,7 +11,7 @@ from functools import cached_property
 from typing import Any, Final, Literal
 
 from ._core import START, Asking, Commands, Give, Steps
-from ._events import OMITTED, Duration, Event, SierraError, Time, event, lacks_zone, scheduled_milliseconds, seconds
+from ._events import OMITTED, Duration, Event, SierraError, Time, fields_of, lacks_zone, scheduled_milliseconds, seconds
 from ._id_from import id_from
 from ._positions import check_since
 from ._query import Query, QueryItem, narrowing
@@ -393,8 +393,11 @@ def _listed(commands: Commands, subcommand: str, group: str, decode: Callable[[d
 def job(e: dict[bytes, Any], **more: Any) -> Job:
     """It does without the __init__ of the dataclass, as `event_with` does."""
     made = object.__new__(Job)
-    receipt, cause, reason = [(e.get(key) or b"").decode(errors="replace") for key in (b"receipt", b"cause", b"reason")]
-    vars(made).update(vars(event(e)), tries=e[b"tries"], receipt=receipt, cause=cause, reason=reason, **more)
+    fields = fields_of(e)
+    fields.update(more, tries=e[b"tries"])
+    for name, key in ("receipt", b"receipt"), ("cause", b"cause"), ("reason", b"reason"):
+        fields[name] = text.decode(errors="replace") if (text := e.get(key)) else ""
+    object.__setattr__(made, "__dict__", fields)
     return made
 
 

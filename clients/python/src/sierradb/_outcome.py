@@ -1,7 +1,7 @@
 """One call of a handler, and the ways in which it can end."""
 
 import time
-from contextlib import nullcontext, suppress
+from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from typing import Self
 
@@ -59,19 +59,23 @@ class Handling:
         self._commands = commands
         self._strict = strict
         self._cause = as_cause(job, ids_of)
-        self._span = nullcontext() if tracing is None else tracing.wrap(group, job, self._cause.lineage.trace)
+        self._span = None if tracing is None else tracing.wrap(group, job, self._cause.lineage.trace)
 
     def __enter__(self) -> Self:
-        self._span.__enter__()
-        self._token = running_job.set((self._cause.lineage.id, self._cause.origin))
+        if self._span is not None:
+            self._span.__enter__()
+        self._token = running_job.set((self._cause.id, self._cause.origin))
         return self
 
     def __exit__(self, _: object, error: BaseException | None, __: object) -> None:
         running_job.reset(self._token)
-        end_span(self._span, error, self._commands.log_error_texts)
+        if self._span is not None:
+            end_span(self._span, error, self._commands.log_error_texts)
 
     def take(self, result: object) -> None:
         """Raises an error that the handler has returned, and refuses a result that the worker does not act on."""
+        if result is None and not (self._cause.calls or self._cause.failures):
+            return
         if isinstance(result, Exception) or (isinstance(result, type) and issubclass(result, Exception)):
             raise result
         if self._cause.calls:
