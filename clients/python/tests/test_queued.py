@@ -6,6 +6,7 @@ from contextlib import closing, nullcontext
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 from uuid import uuid4
 
@@ -14,7 +15,7 @@ import pytest
 
 import sierradb.asyncio
 from servers import wait_for
-from sierradb import EventType, Forgotten, SierraDB, SierraError, _progress, batched, ignore, on, projection, queued
+from sierradb import EventType, Forgotten, SierraDB, SierraError, _progress, _queue, batched, ignore, on, projection, queued
 
 
 @dataclass
@@ -64,6 +65,25 @@ def test_wrong_arguments_are_named(db: SierraDB, database: Path, stream: str, ar
     wrong = cases(stream, lambda sql, _: sql.queue(*arguments))
     with pytest.raises(SierraError, match=f"^STUCK .*{cause}"):
         db.read_model("m", partial(sqlite3.connect, database), **wrong).catch_up()
+
+
+def test_slow_handlers_leave_no_transaction_idle(db: SierraDB, database: Path, stream: str, monkeypatch: Any) -> None:
+    """Each handler takes two seconds, and the idle timeout is ten."""
+    handled: list[int] = []
+    sent_after: list[int] = []
+    monkeypatch.setattr(_queue, "time", SimpleNamespace(monotonic=lambda: 2 * len(handled)))
+
+    def connect() -> sqlite3.Connection:
+        sql = sqlite3.connect(database)
+        sql.create_function("note", 0, lambda: sent_after.append(len(handled)))
+        return sql
+
+    def handle(sql: Any, e: Any) -> None:
+        handled.append(e.version)
+        sql.queue("INSERT INTO moves VALUES (note())")
+
+    db.read_model("m", connect, **cases(stream, handle)).catch_up()
+    assert sent_after == [2, 2, 3]
 
 
 def test_queued_does_not_go_with_batched() -> None:

@@ -135,11 +135,12 @@ def _for_handler(e: Event) -> Event:
 class Work:
     """One try at a batch. `event` is the one that a handler got last, or the first of those that it got together."""
 
-    def __init__(self, projection: Projection, events: list[Event]) -> None:
+    def __init__(self, projection: Projection, events: list[Event], idle_timeout: float) -> None:
         self._calls = projection.calls(events)
         self._false_notice = projection.false_notice(events)
         self._awaits = projection.awaits
         self._is_queued = projection.is_queued
+        self._idle_timeout = idle_timeout
         self.event: Event | None = None
 
     async def __call__(self, session: Session) -> None:
@@ -153,7 +154,7 @@ class Work:
         if not self._is_queued:
             await self._call_handlers(connection, connection)
             return
-        queue = StatementQueue(session, connection, self._awaits)
+        queue = StatementQueue(session, connection, self._awaits, self._idle_timeout)
         try:
             await self._call_handlers(queue, connection)
         finally:
@@ -173,6 +174,8 @@ class Work:
                     raise without_data(TypeError(text))
                 if result is not None:
                     refuse_unfinished("a handler", result)
+                if self._is_queued and context._is_due():
+                    await context._send()
 
 
 class _Watched:

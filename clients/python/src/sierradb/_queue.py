@@ -1,6 +1,7 @@
 """What the handlers of a queued projection get in place of the connection."""
 
 import copy
+import time
 from collections.abc import Mapping, Sequence
 from datetime import date, datetime
 from decimal import Decimal
@@ -11,16 +12,19 @@ from ._connections import finish
 from ._events import without_data
 from ._sessions import Run, Session
 
+_SENDS_PER_IDLE_TIMEOUT = 4
 _IMMUTABLE = frozenset([str, int, float, bool, type(None), bytes, Decimal, UUID, date, datetime])
 
 
 class StatementQueue:
     """Collects the statements of a batch, which the runner sends in their order. See `queued`."""
 
-    def __init__(self, session: Session, connection: Any, awaits: bool) -> None:
+    def __init__(self, session: Session, connection: Any, awaits: bool, idle_timeout: float) -> None:
         self._session = session
         self._connection = connection
         self._awaits = awaits
+        self._pause_max = idle_timeout / _SENDS_PER_IDLE_TIMEOUT
+        self._sent_at = time.monotonic()
         self._runs: list[Run] = []
         self._failure: BaseException | None = None
         self._has_ended = False
@@ -52,10 +56,15 @@ class StatementQueue:
         try:
             if runs:
                 await self._session.send(runs)
+                self._sent_at = time.monotonic()
         except BaseException as e:
             self._failure = e if isinstance(e, Exception) else without_data(RuntimeError("the queue was interrupted"))
             raise
         return self._connection
+
+    def _is_due(self) -> bool:
+        """While slow handlers only queue, PostgreSQL sees no statement, and would end the transaction as idle."""
+        return time.monotonic() - self._sent_at >= self._pause_max
 
     def _check_open(self) -> None:
         if self._has_ended:

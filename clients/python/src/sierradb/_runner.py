@@ -119,7 +119,7 @@ class Runner:
     async def _commit(self, events: list[Event], position: str) -> bool:
         """Returns False if the checkpoint was elsewhere. It halves a batch that fails, down to one transaction."""
         at, to = self._at.stored, self._model.filter_check.after(self._at, events, position)
-        work = Work(self._model.projection, events)
+        work = Work(self._model.projection, events, self._model.checkpoint.idle_millis / 1000)
         writes = self._checkpoint.writes
         watched = sum(map(self._model.projection.selects, events)) if writes.is_active else 0
         try:
