@@ -46,41 +46,42 @@ def difference(value: Any, copy: Any, times: Times = "offset", unstored: Contain
 def is_identical(value: Any, copy: Any) -> bool:
     """Whether all parts have the same types, values and offsets. It is quick, and False for all that is unusual."""
     try:
-        return _are_identical([value], [copy], _DEPTH)
+        return value is copy or _is_identical(value, copy, _DEPTH)
     except Exception:
         return False
 
 
-def _are_identical(values: Iterable[Any], copies: Iterable[Any], depth: int) -> bool:
-    for value, copy in zip(values, copies, strict=True):
-        if value is copy:
+def _is_identical(value: Any, copy: Any, depth: int) -> bool:
+    kind: type = type(value)
+    if kind is not type(copy) or not depth:
+        return False
+    parts: Iterable[tuple[Any, Any]]
+    if kind is list or kind is tuple:
+        parts = enumerate(value)
+    elif kind is dict:
+        if list(value) != list(copy) or not _TEXT.issuperset(map(type, value)):
+            return False
+        parts = value.items()
+    elif layout := _layout_of(kind):
+        for name in layout[0]:
+            part, other = getattr(value, name), getattr(copy, name)
+            if part is not other and not _is_identical(part, other, depth - 1):
+                return False
+        value, copy = getattr(value, "__dict__", {}), getattr(copy, "__dict__", {})
+        if not (value or layout[0]):
+            return False
+        parts = value.items()
+    elif kind is datetime:
+        return _time_of(value, "offset") == _time_of(copy, "offset")
+    else:
+        return kind in _SCALARS and bool(value == copy)
+    for key, part in parts:
+        other = copy[key]
+        if part is other or (type(part) in _SCALARS and type(part) is type(other) and part == other):
             continue
-        kind: type = type(value)
-        if kind is not type(copy) or not depth:
+        if not _is_identical(part, other, depth - 1):
             return False
-        if kind in _SCALARS:
-            is_same = value == copy
-        elif kind is list or kind is tuple:
-            is_same = _are_identical(value, copy, depth - 1)
-        elif kind is dict:
-            is_same = _TEXT.issuperset(map(type, value)) and _have_identical_items(value, copy, depth)
-        elif kind is datetime:
-            is_same = _time_of(value, "offset") == _time_of(copy, "offset")
-        elif layout := _layout_of(kind):
-            fields = getattr(value, "__dict__", {})
-            is_same = bool(fields or layout[0]) and _have_identical_items(fields, getattr(copy, "__dict__", {}), depth)
-            for name in layout[0]:
-                part, other = getattr(value, name), getattr(copy, name)
-                is_same = is_same and (part is other or _are_identical([part], [other], depth - 1))
-        else:
-            return False
-        if not is_same:
-            return False
-    return True
-
-
-def _have_identical_items(value: dict[str, Any], copy: dict[str, Any], depth: int) -> bool:
-    return list(value) == list(copy) and _are_identical(value.values(), copy.values(), depth - 1)
+    return len(value) == len(copy)
 
 
 def _find(value: Any, copy: Any, times: Times, seen: _Seen) -> str | None:
