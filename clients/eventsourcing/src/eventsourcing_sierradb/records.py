@@ -1,5 +1,6 @@
 """What all recorders share: where an application lives, and streams whose records have numbers that only grow."""
 
+import re
 import time
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
@@ -26,6 +27,7 @@ from sierradb import (
 TAGGED, UNTAGGED = "tagged", "decisions"
 # The codes of the errors that a subscription waits out.
 TEMPORARY = {"BUSY", "UNAVAILABLE", "LOADING", "NOTLEADER", "TIMEOUT"}
+_is_number = re.compile(rb"[1-9][0-9]{0,18}").fullmatch
 _RECENT_MAX = 10_000  # streams
 # Seconds. After a restore, another record may have the same version, but no restore is that quick.
 _RECENT_FOR = 1.0
@@ -123,6 +125,8 @@ def kept_records(events: Iterable[Event]) -> Iterator[Event]:
 
 def number_of(e: Event) -> int:
     """An event of another program may lack its number. Aggregates count from 1 unless they say otherwise."""
+    if _is_number(e.raw_metadata):  # which saves the parser of JSON
+        return int(e.raw_metadata)
     return e.metadata if type(e.metadata) is int else e.version + 1
 
 
