@@ -11,7 +11,6 @@ import pytest
 from servers import BINARY, Server
 from sierradb import Event, New, SierraDB, WrongVersion, id_from
 from sierradb._cause import Cause
-from sierradb._lineage import lineage_of
 from sierradb.testing import TemporaryServer
 
 CLIENTS = Path(__file__).parents[2]

@@ -15,7 +15,19 @@ import pytest
 
 import sierradb.asyncio
 from servers import wait_for
-from sierradb import EventType, Forgotten, SierraDB, SierraError, _progress, _queue, batched, ignore, on, projection, queued
+from sierradb import (
+    EventType,
+    Forgotten,
+    SierraDB,
+    SierraError,
+    _progress,
+    _queue,
+    batched,
+    ignore,
+    on,
+    projection,
+    queued,
+)
 
 
 @dataclass
@@ -127,6 +139,7 @@ def test_a_runner_wakes_a_wait(db: SierraDB, address: str, database: Path, strea
     assert pauses[0].result(timeout=0) is None
 
 
+@pytest.mark.filterwarnings("ignore:Accessing the database during app initialization")
 @pytest.mark.parametrize("framework", ["engine", "session", "django"])
 def test_a_framework_sends_the_queue(db: SierraDB, database: Path, stream: str, framework: str) -> None:
     if framework == "django":
@@ -139,7 +152,9 @@ def test_a_framework_sends_the_queue(db: SierraDB, database: Path, stream: str, 
     else:
         mark = "?"
         engine = pytest.importorskip("sqlalchemy").create_engine(f"sqlite:///{database}")
-        connect = engine.connect if framework == "engine" else pytest.importorskip("sqlalchemy.orm").sessionmaker(engine)
+        connect = (
+            engine.connect if framework == "engine" else pytest.importorskip("sqlalchemy.orm").sessionmaker(engine)
+        )
 
     def handle(sql: Any, e: Any) -> None:
         sql.queue(f"INSERT INTO moves VALUES ({mark})", [e.data.cents])

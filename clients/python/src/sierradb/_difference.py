@@ -52,8 +52,8 @@ def is_identical(value: Any, copy: Any) -> bool:
 
 
 def _is_identical(value: Any, copy: Any, depth: int) -> bool:
-    kind: type = type(value)
-    if kind is not type(copy) or not depth:
+    kind: Any = type(value)
+    if type(value) is not type(copy) or not depth:
         return False
     parts: Iterable[tuple[Any, Any]]
     if kind is list or kind is tuple:
