@@ -188,11 +188,11 @@ func TestAppendToLeaders_ThreeNodes(t *testing.T) {
 
 	// The certificate lacks the reported addresses. They are not needed if the client knows the names of all nodes.
 	log := new(e2e.LogBuffer)
-	unreachable := newRoutedWriter(t,
-		client.Options{Addr: named[0], TLS: trusted, Logger: slog.New(slog.NewTextHandler(log, nil))})
+	debug := slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	unreachable := newRoutedWriter(t, client.Options{Addr: named[0], TLS: trusted, Logger: debug})
 	e2e.Eventually(t, "the client reports the address", func() bool {
 		unreachable.round(t)
-		return strings.Contains(log.String(), "a leader may be out of reach")
+		return strings.Contains(log.String(), "no leader is reached at an address")
 	})
 	unreachable.round(t)
 	newRoutedWriter(t, client.Options{Addr: strings.Join(named, ","), TLS: trusted}).awaitRouting(t, c.Nodes[:])
