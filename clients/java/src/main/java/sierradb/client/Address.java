@@ -68,6 +68,33 @@ record Address(String host, int port, String user, String password, boolean tls)
         }
     }
 
+    /** Returns the host if that is an IP address. It looks no name up. */
+    Optional<InetAddress> ip() {
+        try {
+            boolean isLiteral = host.contains(":") || IPV4.matcher(host).matches();
+            return isLiteral ? Optional.of(InetAddress.getByName(host)) : Optional.empty();
+        } catch (UnknownHostException e) {
+            return Optional.empty();
+        }
+    }
+
+    /**
+     * Returns whether a connection to the reported address of another node is as safe as the one that has reached the
+     * usual node at this address. Without TLS, the program may rely on a tunnel or a proxy in between, which such a
+     * connection would bypass.
+     *
+     * @param remote where this address has led
+     * @param reported the address that the usual node reports for itself
+     */
+    boolean allows(Address other, InetAddress remote, String reported) {
+        return tls || at(reported).filter(own -> own.port == port && own.isLoopback() == other.isLoopback())
+                .filter(own -> own.host.equals(host) || own.ip().equals(Optional.of(remote))).isPresent();
+    }
+
+    private boolean isLoopback() {
+        return ip().filter(InetAddress::isLoopbackAddress).isPresent();
+    }
+
     private static Address parse(String scheme, String login, String text) {
         // In a URL that lacks its host, the password stands where the port is expected.
         boolean mayBePassword = scheme != null && login == null && text.matches("[^\\[:]*:(?!\\d*(/\\d*)?$).*");

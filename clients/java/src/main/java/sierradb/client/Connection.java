@@ -14,6 +14,7 @@ import java.util.OptionalLong;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.Consumer;
 import java.util.regex.Pattern;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLParameters;
@@ -66,8 +67,8 @@ final class Connection {
         address = host.address();
     }
 
-    /** Connects, logs in, and checks the version of the node. */
-    void open(Options options, int timeoutMillis) {
+    /** Connects, logs in, and checks the version of the node. Before the login, vet may refuse the node. */
+    void open(Options options, int timeoutMillis, Consumer<Connection> vet) {
         try {
             connect(Math.min(timeoutMillis, CONNECT_MILLIS));
             socket.setTcpNoDelay(true);
@@ -78,6 +79,7 @@ final class Connection {
         } catch (IOException | GeneralSecurityException e) {
             throw lost(e);
         }
+        vet.accept(this);
         Command hello = new Command("HELLO", 3);
         if (!address.user().isEmpty() || !address.password().isEmpty()) {
             hello.add("AUTH", address.user().isEmpty() ? "default" : address.user(), address.password());
@@ -97,10 +99,10 @@ final class Connection {
         if (!isOfLastRelease) {
             exchange(new Command("CLIENT", "COMMIT-TIMES", "ON"), timeoutMillis);
         }
-        usesTicks = options.appendsToLeaders() || options.routesReads();
+        usesTicks = options.appendsToLeaders();
     }
 
-    /** Returns whether the client sends commands to the leaders, and so names ticks. */
+    /** Returns whether the client sends appends to the leaders, and so names ticks. */
     boolean usesTicks() {
         return usesTicks;
     }
@@ -139,6 +141,14 @@ final class Connection {
 
     String nodeId() {
         return nodeId;
+    }
+
+    InetAddress ip() {
+        return ip;
+    }
+
+    boolean isOfLastRelease() {
+        return isOfLastRelease;
     }
 
     int partitions() {
@@ -198,7 +208,7 @@ final class Connection {
             command = command.afterTick(named.getAsLong());
         }
         checkSize(command);
-        return new Request(command, named, asksForTick);
+        return new Request(command, named, asksForTick && usesTicks);
     }
 
     private Reply transmit(Request request, int timeoutMillis) {

@@ -12,6 +12,8 @@ import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Predicate;
+import java.util.function.Supplier;
 
 /**
  * Knows which node leads each bucket, and has connections to those nodes, except for the current node of the pool. A
@@ -21,7 +23,10 @@ final class Leaders {
     /** How long a call waits for a leader. A cluster replaces a silent leader in about that time. */
     static final int PATIENCE_MILLIS = 500;
 
-    private static final Duration MAX_AGE = Duration.ofSeconds(2);
+    // The pause between two refreshes is the shortest while all leaders have links, and the longest while none needs
+    // one. It doubles while a leader is out of reach.
+    private static final int PAUSE_MIN_SECONDS = 2;
+    private static final int PAUSE_MAX_SECONDS = 64;
     private static final int PROBE_MILLIS = 2000;
 
     /**
@@ -33,14 +38,15 @@ final class Leaders {
     private static final int CALLS_PER_REFRESH_MAX = 4096;
 
     /**
-     * The ids of the leaders' nodes by bucket, and whether the pool's node has a replica that is well. An id is empty
-     * if it is unknown, or that of the pool's node.
+     * The ids of the leaders' nodes by bucket, and whether the pool's node has a replica. An id is empty if it is
+     * unknown or not needed.
      */
     private record Table(int partitions, List<String> ids, List<Boolean> local) {
         static final Table EMPTY = new Table(0, List.of(), List.of());
     }
 
     private final Pool pool;
+    private final boolean routesAppends;
     private final Ticks ticks = new Ticks();
     private final Map<String, Link> links = new ConcurrentHashMap<>();
     private final AtomicBoolean refreshing = new AtomicBoolean();
@@ -48,22 +54,25 @@ final class Leaders {
     private volatile long callsDue = Long.MAX_VALUE;
     private volatile Table table = Table.EMPTY;
     private volatile Deadline refreshAt = Deadline.after(Duration.ZERO);
+    private int pauseSeconds; // owned by the refresh
+    private String usualId = ""; // guarded by this
 
-    Leaders(Pool pool) {
+    Leaders(Pool pool, boolean routesAppends) {
         this.pool = pool;
+        this.routesAppends = routesAppends;
     }
 
     /** Returns the link to the leader for the partition key of a command, if there is one. */
     Optional<Link> linkFor(String key) {
-        return Route.parseKey(key).flatMap(id -> linkFor(id, true));
+        return Route.parseKey(key).flatMap(id -> linkFor(() -> id, true));
     }
 
     /** Returns the link to the leader for a stream, unless the pool's node has that stream itself. */
     Optional<Link> linkForRead(StreamId stream) {
-        return linkFor(stream.withKey().partitionKey(), false);
+        return linkFor(() -> stream.withKey().partitionKey(), false);
     }
 
-    private Optional<Link> linkFor(UUID key, boolean needsLeader) {
+    private Optional<Link> linkFor(Supplier<UUID> key, boolean needsLeader) {
         boolean isWorthIt = calls.incrementAndGet() >= callsDue;
         if (isWorthIt && refreshAt.passed() && refreshing.compareAndSet(false, true)) {
             calls.set(0);
@@ -72,17 +81,52 @@ final class Leaders {
             thread.start();
         }
         Table known = table;
-        if (known.ids().isEmpty() || known.partitions() == 0) {
+        if (links.isEmpty() || known.ids().isEmpty() || known.partitions() == 0) {
             return Optional.empty();
         }
-        int bucket = Route.bucketOf(key, known.partitions(), known.ids().size());
+        int bucket = Route.bucketOf(key.get(), known.partitions(), known.ids().size());
         return needsLeader || !known.local().get(bucket)
                 ? Optional.ofNullable(links.get(known.ids().get(bucket))) : Optional.empty();
     }
 
-    /** Takes the number of partitions that a node has reported. */
-    void notePartitions(int partitions) {
-        callsDue = Math.min((long) CALLS_PER_PARTITION * partitions, CALLS_PER_REFRESH_MAX);
+    /** Takes a new ordinary connection. The links keep the order for one usual node, so they end when that changes. */
+    synchronized void noteUsualNode(Connection connection) {
+        callsDue = connection.isOfLastRelease() ? Long.MAX_VALUE
+                : Math.min((long) CALLS_PER_PARTITION * connection.partitions(), CALLS_PER_REFRESH_MAX);
+        if (!connection.nodeId().equals(usualId)) {
+            usualId = connection.nodeId();
+            setTable(usualId, Table.EMPTY);
+        }
+    }
+
+    private synchronized void setTable(String fromId, Table next) {
+        table = fromId.equals(usualId) ? next : Table.EMPTY;
+        links.values().stream().filter(link -> !table.ids().contains(link.id)).forEach(Link::drop);
+    }
+
+    private boolean lacks(String id) {
+        return !id.isEmpty() && table.ids().contains(id) && !links.containsKey(id);
+    }
+
+    private synchronized void adopt(Link link) {
+        if (lacks(link.id)) {
+            links.put(link.id, link);
+        } else {
+            link.drop();
+        }
+    }
+
+    /**
+     * Opens a connection for a link. The server has to tell a wanted id before it gets anything else, because an
+     * address such as 127.0.0.1 may lead to another store. It then refuses the reads that would show an event of which
+     * the usual node may not have heard, so the order needs nothing else from the client.
+     */
+    private Connection connect(Host host, int usualNode, Predicate<String> isWanted, int timeoutMillis) {
+        return pool.connect(host, timeoutMillis, connection -> {
+            if (!isWanted.test(connection.exchange(new Command("CLIENT", "ROUTED", usualNode), timeoutMillis).text())) {
+                throw new SierraException(SierraException.CONNECTION, "another server is at " + host.address());
+            }
+        });
     }
 
     Ticks ticks() {
@@ -95,14 +139,19 @@ final class Leaders {
     }
 
     private void refresh() {
+        boolean isNeeded = true;
+        pauseSeconds = Math.min(Math.max(2 * pauseSeconds, PAUSE_MIN_SECONDS), PAUSE_MAX_SECONDS);
         try {
-            new Survey().run();
+            List<String> needed = new Survey().run();
+            isNeeded = routesAppends || !needed.isEmpty();
+            if (links.keySet().containsAll(needed)) {
+                pauseSeconds = PAUSE_MIN_SECONDS;
+            }
         } catch (SierraException e) {
             SierraDB.LOG.log(Level.DEBUG, () -> "the leaders are unknown, so calls are forwarded: " + e.getMessage());
-            table = Table.EMPTY;
-            dropAll();
+            setTable("", Table.EMPTY);
         } finally {
-            refreshAt = Deadline.after(MAX_AGE);
+            refreshAt = Deadline.after(Duration.ofSeconds(isNeeded ? pauseSeconds : PAUSE_MAX_SECONDS));
             refreshing.set(false);
         }
     }
@@ -111,33 +160,39 @@ final class Leaders {
     private final class Survey {
         private Connection home;
 
-        void run() {
+        /** Returns the ids of the leaders that need a link, with an empty one for each that is unknown. */
+        List<String> run() {
             Call call = new Call(pool, new Command("ECLUSTER", "STATE"), Call.Kind.SINGLE_TRY, this::exchange);
             ClusterState state = ClusterState.of(call.run());
-            Map<String, String> reported = new LinkedHashMap<>(); // addresses by id
             List<String> ids = new ArrayList<>();
+            List<Boolean> local = new ArrayList<>();
+            List<String> needed = new ArrayList<>();
             for (ClusterState.Bucket bucket : state.buckets()) {
-                Optional<ClusterState.Node> leader = state.nodes().stream()
-                        .filter(n -> n.index() == bucket.leader().orElse(-1) && n.index() != state.node()).findFirst();
-                String id = leader.flatMap(ClusterState.Node::id).map(UUID::toString).orElse("");
+                int leader = bucket.leader().orElse(-1);
+                boolean isLocal = bucket.replicas().stream().anyMatch(replica -> replica.node() == state.node());
+                String id = "";
+                if (leader != state.node() && (routesAppends || !isLocal)) {
+                    id = nodeOf(state, leader).flatMap(ClusterState.Node::id).map(UUID::toString).orElse("");
+                    needed.add(id);
+                }
                 ids.add(id);
-                if (!id.isEmpty()) {
-                    reported.put(id, leader.get().address());
-                }
+                local.add(isLocal);
             }
-            List<Boolean> local = state.buckets().stream().map(bucket -> bucket.replicas().stream()
-                    .anyMatch(replica -> replica.node() == state.node() && replica.state().equals("ok"))).toList();
-            table = new Table(home.partitions(), ids, local);
-            links.values().stream().filter(link -> !reported.containsKey(link.id)).forEach(Link::drop);
-            for (Host host : candidates(reported)) {
+            setTable(home.nodeId(), new Table(home.partitions(), ids, local));
+            for (Host host : candidates(state)) {
                 boolean known = links.values().stream().anyMatch(link -> link.host.address().equals(host.address()));
-                if (!known && !links.keySet().containsAll(reported.keySet())) {
-                    probe(host);
+                if (!known && needed.stream().anyMatch(Leaders.this::lacks)) {
+                    probe(host, state.node());
                 }
             }
-            if (!links.isEmpty()) { // or the next append would have to ask, because of the replies above
+            if (routesAppends && !links.isEmpty()) { // or the next append would have to ask
                 new Call(pool, Ticks.request(), Call.Kind.SINGLE_TRY, ticks::ask).run();
             }
+            return needed;
+        }
+
+        private static Optional<ClusterState.Node> nodeOf(ClusterState state, int index) {
+            return state.nodes().stream().filter(node -> node.index() == index).findFirst();
         }
 
         private Reply exchange(Connection connection, Command command, int timeoutMillis) {
@@ -146,12 +201,13 @@ final class Leaders {
         }
 
         /** The program's addresses come first, since a reported one may be of no use outside its network. */
-        private List<Host> candidates(Map<String, String> reported) {
+        private List<Host> candidates(ClusterState state) {
             Map<Address, Host> all = new LinkedHashMap<>();
             pool.hosts().forEach(host -> all.put(host.address(), host));
-            for (Map.Entry<String, String> node : reported.entrySet()) {
-                if (!links.containsKey(node.getKey())) {
-                    home.address().at(node.getValue())
+            String own = nodeOf(state, state.node()).map(ClusterState.Node::address).orElse("");
+            for (ClusterState.Node node : state.nodes()) {
+                if (lacks(node.id().map(UUID::toString).orElse(""))) {
+                    home.address().at(node.address()).filter(a -> home.address().allows(a, home.ip(), own))
                             .ifPresent(a -> all.putIfAbsent(a, new Host(a, InetAddress::getAllByName)));
                 }
             }
@@ -159,18 +215,12 @@ final class Leaders {
             return List.copyOf(all.values());
         }
 
-        /** The node's id decides, because an address such as 127.0.0.1 may lead to another store. */
-        private void probe(Host host) {
+        private void probe(Host host, int usualNode) {
             try {
-                Connection connection = pool.connect(host, PROBE_MILLIS);
-                String id = connection.nodeId();
-                if (!table.ids().contains(id) || links.containsKey(id)) {
-                    pool.discard(connection);
-                    return;
-                }
-                Link link = new Link(id, host);
+                Connection connection = connect(host, usualNode, Leaders.this::lacks, PROBE_MILLIS);
+                Link link = new Link(connection.nodeId(), host, usualNode);
                 link.giveBack(connection);
-                links.put(id, link);
+                adopt(link);
             } catch (SierraException e) {
                 pool.checkOpen();
                 SierraDB.LOG.log(Level.DEBUG, () -> "a leader may be out of reach: " + e.getMessage());
@@ -182,14 +232,16 @@ final class Leaders {
     final class Link implements Lender {
         private final String id;
         private final Host host;
+        private final int usualNode;
         private final Idle idle = new Idle(Idle.LIFETIME, 0, pool::discard);
         private final Pipelines appends = new Pipelines();
         private final Pipelines reads = new Pipelines();
         private boolean dropped; // guarded by this
 
-        private Link(String id, Host host) {
+        private Link(String id, Host host, int usualNode) {
             this.id = id;
             this.host = host;
+            this.usualNode = usualNode;
         }
 
         @Override
@@ -200,15 +252,7 @@ final class Leaders {
         @Override
         public Connection take(int timeoutMillis) {
             Connection unused = idle.take();
-            if (unused != null) {
-                return unused;
-            }
-            Connection connection = pool.connect(host, timeoutMillis);
-            if (!connection.nodeId().equals(id)) {
-                pool.discard(connection);
-                throw new SierraException(SierraException.CONNECTION, "another node is at " + host.address() + " now");
-            }
-            return connection;
+            return unused != null ? unused : connect(host, usualNode, id::equals, timeoutMillis);
         }
 
         @Override

@@ -30,7 +30,7 @@ public final class Options {
     private int maxConnections = 64;
     private ErrorLog errorLog = ErrorLog.WITHOUT_TEXTS;
     private boolean appendToLeaders;
-    private boolean routeReads;
+    private boolean routeReads = true;
     private boolean correlationTag;
     private Tracing tracing;
 
@@ -152,8 +152,9 @@ public final class Options {
     }
 
     /**
-     * Sets whether the reads of a stream go to the leader of its bucket if the client's own node has no replica of it;
-     * false by default. That covers reads, versions, aggregates and decisions of one stream.
+     * Sets whether the reads of a stream go to the leader of its bucket if the client's usual node has no replica of
+     * it; true by default. That covers reads, versions, aggregates and decisions of one stream, and keeps every
+     * guarantee of order.
      */
     public Options routeReads(boolean enabled) {
         Options o = copy();

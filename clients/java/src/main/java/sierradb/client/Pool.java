@@ -12,6 +12,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Consumer;
 
 /**
  * Connections to the nodes of a cluster, and the choice of the node that gets the next request. Each failover begins a
@@ -73,7 +74,7 @@ final class Pool {
         this.options = options;
         this.mistakes = mistakes;
         this.answered = answered;
-        leaders = shared == null ? new Leaders(this) : shared.leaders;
+        leaders = shared == null ? new Leaders(this, options.appendsToLeaders()) : shared.leaders;
         this.generation = generation;
         turns = new Semaphore(options.maxConnections(), true);
         hosts.forEach(host -> idle.add(new Idle(Idle.LIFETIME, 1, this::retire)));
@@ -256,7 +257,9 @@ final class Pool {
             retire(c);
         }
         try {
-            return connect(hosts.get(node(in)), in, timeoutMillis);
+            Connection connection = connect(hosts.get(node(in)), in, timeoutMillis, anyNode -> { });
+            leaders.noteUsualNode(connection);
+            return connection;
         } catch (SierraException e) {
             leaders.dropAll(); // they may be why the node has no room for another connection
             throw e;
@@ -293,17 +296,16 @@ final class Pool {
     }
 
     /** Opens a connection to a leader, which is closed with the pool at the latest. */
-    Connection connect(Host host, int timeoutMillis) {
-        return connect(host, ROUTED, timeoutMillis);
+    Connection connect(Host host, int timeoutMillis, Consumer<Connection> vet) {
+        return connect(host, ROUTED, timeoutMillis, vet);
     }
 
-    private Connection connect(Host host, long in, int timeoutMillis) {
+    private Connection connect(Host host, long in, int timeoutMillis, Consumer<Connection> vet) {
         Connection connection = new Connection(host, leaders.ticks(), in);
         open.add(connection);
         try {
             checkOpen(); // close may have missed the new connection
-            connection.open(options, timeoutMillis);
-            leaders.notePartitions(connection.partitions());
+            connection.open(options, timeoutMillis, vet);
             noteAnswer();
             return connection;
         } catch (RuntimeException e) {

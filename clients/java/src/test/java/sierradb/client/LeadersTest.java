@@ -39,6 +39,16 @@ class LeadersTest {
         });
     }
 
+    @TestFactory
+    Stream<DynamicTest> reportedAddresses() throws IOException {
+        return Fields.cases("reported-addresses.json", "name", c -> {
+            Address dialed = Address.parseAll((c.flag("verified") ? "rediss://" : "") + c.text("dialed")).get(0);
+            Address remote = dialed.at(c.text("remote")).orElseThrow();
+            assertEquals(c.flag("allowed"), dialed.allows(
+                    dialed.at(c.text("other")).orElseThrow(), remote.ip().orElseThrow(), c.text("reported")));
+        });
+    }
+
     @Test
     void aSingleNodeGetsAllAppends(@TempDir Path dir) throws IOException, InterruptedException {
         try (Servers servers = new Servers(dir); Writer writer = new Writer(servers.address(0), "a-")) {
@@ -60,6 +70,7 @@ class LeadersTest {
                     Listener deaf = new Listener(socket -> socket.getInputStream().readAllBytes());
                     Proxy proxy = new Proxy(servers.port(0));
                     Writer misled = new Writer(proxy.address(), "b-")) {
+                proxy.replaceInReplies(servers.address(0), proxy.address()); // or no reported address is tried
                 proxy.replaceInReplies(servers.address(1), other.address(0));
                 proxy.replaceInReplies(servers.address(2), deaf.address());
                 Servers.waitFor(() -> {

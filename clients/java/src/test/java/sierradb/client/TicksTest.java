@@ -63,6 +63,25 @@ class TicksTest {
     }
 
     @Test
+    void readsAreRoutedByDefaultAndNeedNoTicks() throws IOException, InterruptedException {
+        try (Pair pair = new Pair(false)) {
+            Servers.waitFor(() -> pair.db.version(streamIn(1)).isPresent() && pair.count(1, "ESVER") > 0);
+            pair.db.append(eventIn(1, "Effect"));
+            assertEquals(0, pair.count(1, "EAPPEND") + pair.count(0, "ETICK") + pair.count(1, "ETICK"));
+        }
+    }
+
+    @Test
+    void anotherStoreIsLeftOnceItHasToldItsId() throws IOException, InterruptedException {
+        try (Pair pair = new Pair(false)) {
+            pair.isImpostor = true;
+            Servers.waitFor(() -> pair.db.version(streamIn(1)).isPresent() && pair.count(1, "CLIENT") > 0
+                    && pair.openAtLeader.get() == 0);
+            assertEquals(0, pair.count(1, "ESVER"));
+        }
+    }
+
+    @Test
     void appendsAloneAskForNoTick() throws IOException, InterruptedException {
         try (Pair pair = new Pair()) {
             pair.awaitRouting();
@@ -135,10 +154,15 @@ class TicksTest {
         private long effect;
         private volatile boolean isFull; // node 0 closes each connection
         private volatile boolean isMirrored; // node 0 has a replica of both buckets
+        private volatile boolean isImpostor; // node 1 belongs to another store
 
         Pair() throws IOException {
+            this(true);
+        }
+
+        Pair(boolean routesAppends) throws IOException {
             for (int node : List.of(0, 1)) {
-                Map<String, Object> hello = FakeNode.hello("0.11.0", id(node));
+                Map<String, Object> hello = FakeNode.hello("0.12.0", id(node));
                 nodes.add(new Listener(socket -> {
                     openAtLeader.addAndGet(node);
                     try {
@@ -148,7 +172,7 @@ class TicksTest {
                     }
                 }));
             }
-            Options options = Options.defaults().patience(Servers.LONG).appendToLeaders(true).routeReads(true);
+            Options options = Options.defaults().patience(Servers.LONG).appendToLeaders(routesAppends);
             db = SierraDB.connect(nodes.get(0).address(), options);
         }
 
@@ -182,6 +206,9 @@ class TicksTest {
             if (name.equals("ESVER") || words.contains("Cause")) {
                 cause = Math.max(clocks[0], clocks[1]) + 1_000_000;
                 clocks[node] = cause;
+                if (name.equals("ESVER")) { // or node 1 would refuse the read
+                    clocks[0] = cause;
+                }
             } else if (words.contains("Effect")) {
                 effect = clocks[node];
             }
@@ -190,6 +217,7 @@ class TicksTest {
             }
             return FakeNode.encode(switch (name) {
                 case "ECLUSTER" -> state();
+                case "CLIENT" -> isImpostor ? id(5) : id(node);
                 case "ESVER" -> 0;
                 default -> Map.of("partition_id", 0, "partition_sequence", 0, "first_partition_sequence", 0,
                         "stream_version", 0, "events", List.of(Map.of("stream_version", 0)), "tick", clocks[node],
