@@ -64,7 +64,10 @@ final class Mistakes {
 
     /** Warns of a text that was built from a missing value. It refuses none, because a user may have typed the word. */
     void checkMissing(String text, Strictness strictness) {
-        if (strictness != Strictness.LENIENT && MISSING.matcher(text).find()) {
+        // This runs for each event, and the pattern costs much more than the search for its words.
+        boolean hasWord = text.contains("null") || text.contains("None") || text.contains("undefined")
+                || text.contains("<nil>");
+        if (strictness != Strictness.LENIENT && hasWord && MISSING.matcher(text).find()) {
             warn("a stream id, a key or a tag seems to be built from a missing value; check \"" + text + "\"");
         }
     }
