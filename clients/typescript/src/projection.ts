@@ -41,6 +41,7 @@ export type Projection<Sql, E extends Events = Events> = Filter & {
 
 const handlers = ['apply', 'applyBatch', 'onForgotten'] as const;
 const options = ['prefix', 'events', 'query', 'erased', 'allowDeleted', 'exhaustive', 'idleTimeout', 'createTable'];
+const sendEvery = 100; // milliseconds for which handlers add to a queue before it is sent
 const isOfSnapshots = (id: string): boolean => id.startsWith('snapshot-');
 
 export class Projector {
@@ -133,15 +134,24 @@ export class Projector {
     if (!(apply && takesQueue in apply)) return yield* this.#callHandlers(session.sql, batch, progress);
     const sender = session.makeSender();
     const { queue, end } = queueOf(sender, () => session.sql);
+    let sent = performance.now();
+    // Without statements, PostgreSQL would take the transaction of slow handlers for idle, and end it.
+    const sendIfDue = () => {
+      if (performance.now() - sent < sendEvery) return undefined;
+      sent = performance.now();
+      return sender.send();
+    };
     try {
-      yield* this.#callHandlers(queue, batch, progress);
+      yield* this.#callHandlers(queue, batch, progress, sendIfDue);
     } finally {
       end();
     }
     yield sender.send();
   }
 
-  *#callHandlers(sql: unknown, batch: Undecoded[], progress: { last?: Undecoded }): Steps<void> {
+  *#callHandlers(
+    sql: unknown, batch: Undecoded[], progress: { last?: Undecoded }, afterEach?: () => unknown,
+  ): Steps<void> {
     const { apply, applyBatch } = this.#given;
     const onForgotten = this.#onForgotten;
     const handlerOf = (e: Undecoded) => (e.name === FORGOTTEN && onForgotten) || apply;
@@ -159,6 +169,8 @@ export class Projector {
       }
       const result = each ? each(sql, forHandler(first)) : applyBatch!(sql, events.slice(i, next).map(forHandler));
       if (isThenable(result)) yield result;
+      const pending = afterEach?.();
+      if (pending) yield pending;
     }
   }
 }

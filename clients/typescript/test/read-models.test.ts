@@ -68,6 +68,28 @@ for (const pipeline of [false, true]) {
   });
 }
 
+test('the queue of slow handlers is sent while they run', async (t) => {
+  warningsOf(t);
+  const db = await withOneEvent(t);
+  await db.append('a', 'One');
+  const steps: string[] = [];
+  const query = (statement: unknown) => {
+    if (typeof statement !== 'string') steps.push('sent');
+    return setImmediate({ rowCount: 1, rows: [] });
+  };
+  const client = Object.assign(new EventEmitter(), { query, release() {} });
+  let now = performance.now();
+  t.mock.method(performance, 'now', () => now);
+  const cases = projection<Queue<unknown>>(['a'], ignore(Forgotten), on(eventType('One', json<object>()), (sql) => {
+    now += 500;
+    steps.push('queued');
+    sql.queue('statement');
+  }));
+  const pool = { totalCount: 0, query, connect: () => Promise.resolve(client) };
+  await db.readModel('m', postgres(pool), queued(cases)).catchUp();
+  assert.deepEqual(steps, ['queued', 'sent', 'queued', 'sent']);
+});
+
 test('waits share a probe, but none that began before them', async (t) => {
   const db = await withOneEvent(t);
   const later: Promise<void>[] = [];
