@@ -79,10 +79,10 @@ function catchUp(redis: Redis, r: Request, apply: (sql: Sql, page: Entry[]) => P
 }
 
 /** The statement is prepared, and each call waits for the previous one, as is usual with node-postgres. */
+/** The statements of a page share the driver's pipeline. */
 async function upsertEach(sql: Sql, page: Entry[]): Promise<void> {
-  for (const entry of page) {
-    await sql.query({ name: 'upsert', text: upsert, values: [entry.message.stream, centsOf(entry)] });
-  }
+  await Promise.all(page.map((entry) =>
+    sql.query({ name: 'upsert', text: upsert, values: [entry.message.stream, centsOf(entry)] })));
 }
 
 async function changeRows(sql: Sql, page: Entry[]): Promise<void> {

@@ -90,7 +90,8 @@ export type Sql = Pick<Pool, 'query'>;
 /** The cents of some orders. */
 export type Rows = Map<string, number>;
 
-export const pool = new Pool({ connectionString: process.env.BENCH_POSTGRES, idleTimeoutMillis: 0 });
+const poolOptions = { connectionString: process.env.BENCH_POSTGRES, idleTimeoutMillis: 0, pipeline: true };
+export const pool = new Pool(poolOptions);
 export const upsert =
   'INSERT INTO orders VALUES ($1, $2) ON CONFLICT (id) DO UPDATE SET cents = orders.cents + excluded.cents';
 

@@ -94,10 +94,11 @@ const workloads: Record<string, (db: SierraDB, r: Request) => Promise<void>> = {
   'burst': burst,
 };
 
-type Queue = { queue(statement: string, values: unknown[]): void };
+type Queue = { queue(statement: { name: string; text: string }, values: unknown[]): void };
 const { queued } = sierradb as object as { queued?: (model: Projection<Queue>) => Projection<Sql> };
 if (queued) { // an older client lacks it
-  const queue = (sql: Queue, e: Typed<Order>) => sql.queue(upsert, [e.stream, e.data.cents]);
+  const prepared = { name: 'upsert', text: upsert };
+  const queue = (sql: Queue, e: Typed<Order>) => sql.queue(prepared, [e.stream, e.data.cents]);
   workloads['model-queued'] = (db, r) => catchUp(db, r, queued(cases(r, queue)));
 }
 
