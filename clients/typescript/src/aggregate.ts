@@ -127,6 +127,7 @@ function makerOf<State>(initial: State | (() => State)): () => State {
   const state = typeof initial === 'function' ? (initial as () => State)() : initial;
   if (state === undefined || state instanceof Promise) throw new TypeError(`initial must be the state without events, or null for none, got ${kindOf(state)}`);
   if (typeof initial === 'function') return initial as () => State;
+  if (['number', 'string', 'boolean'].includes(typeof state) || state === null) return () => state;
   try {
     const copy = structuredClone(state);
     if (isCopyOf(state, copy)) return () => structuredClone(copy);

@@ -115,8 +115,8 @@ export class Connection {
   }
 
   /** `ask` for an append of some events, or a deletion. It waits for the earlier reads of its `target`. */
-  write<Reply>(command: Command, target: Target, events: Sent[] = []): Promise<Reply> {
-    return this.#ask({ ...command, events, target });
+  write<Reply>({ words, unpacked }: Command, target: Target, events: Sent[] = []): Promise<Reply> {
+    return this.#ask({ words, events, target, unpacked });
   }
 
   /** `ask` for a command of the program, which may be sent twice only if it is `repeatable`. */

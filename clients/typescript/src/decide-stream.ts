@@ -61,8 +61,8 @@ async function historyOf<E extends Events>(writer: Writer, source: Source, how: 
 }
 
 /**
- * The decision, with the events of the stream bound to the versions after `version`. Each of them has an expectation, because
- * append.strict_versioning demands that.
+ * Binds the events of the stream in a decision to the versions after `version`. Each of them has an expectation,
+ * because append.strict_versioning demands that.
  */
 function expecting(
   stream: string, partitionKey: string | undefined, version: number | undefined, decision: Prepared[],
@@ -74,12 +74,12 @@ function expecting(
     if (e.partitionKey && e.partitionKey.toLowerCase() !== partitionKey?.toLowerCase()) {
       throw new SierraError(`INVALIDARG event ${i} has a partition key of its own: give the key to decideStream`);
     }
-    if (e.stream !== stream) return { ...e, partitionKey };
+    if (e.stream !== stream) return Object.assign(e, { partitionKey });
     if ('expected' in e && e.expected !== 'any') {
       throw new SierraError(`INVALIDARG event ${i} has an expected version, which decideStream sets itself: leave it out`);
     }
     const expected = version;
     version = (version ?? -1) + 1;
-    return { ...e, partitionKey, expected };
+    return Object.assign(e, { partitionKey, expected });
   });
 }

@@ -22,7 +22,7 @@ export async function streamPage(
 ): Promise<{ events: Undecoded[]; has_more: boolean; first_version?: number }> {
   const words = ['EREAD', source.stream, 'FROM', start, 'COUNT', count, 'PACKED', ...keyed(source)];
   const reply = await connection.read<Reply>(words, source);
-  return { ...reply, events: eventsOf(reply, true) };
+  return { events: eventsOf(reply, true), has_more: reply.has_more, first_version: reply.first_version };
 }
 
 /**

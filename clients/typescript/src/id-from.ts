@@ -17,5 +17,6 @@ export function idFrom(cause: string, purpose: string): string {
   const id = createHash('md5').update(`${purpose} ${cause.toLowerCase()}`).digest();
   id[6] = (id[6]! & 0x0f) | 0x30; // version 3
   id[8] = (id[8]! & 0x3f) | 0x80; // the variant of RFC 9562
-  return id.toString('hex').replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
+  const hex = id.toString('hex');
+  return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-${hex.slice(12, 16)}-${hex.slice(16, 20)}-${hex.slice(20)}`;
 }

@@ -38,26 +38,31 @@ export function lineageOf(id: string, metadata: unknown): Lineage {
  */
 export function withLineage(
   e: Prepared, lineage: Lineage, tagged: boolean, onOtherCause: () => void,
-): { metadata: Buffer; tags: string[] } {
-  const given = Buffer.from(e.metadata ?? '');
-  const bytes = given.length > 0 ? given : Buffer.from('{}');
-  const own = fieldsOf(valueOf(bytes));
+): { metadata: string | Buffer; tags: string[] } {
+  const bytes = e.metadata?.length ? Buffer.from(e.metadata) : undefined;
+  const own = bytes ? fieldsOf(valueOf(bytes)) : {};
   if (own && '$causationId' in own && own.$causationId !== lineage.id) onOtherCause();
   const { tags } = e;
+  const metadata = own ? spliced(bytes, own, lineage) : bytes!;
+  if (!tagged) return { metadata, tags };
   const tag = cut(`$correlation:${textOf(own?.$correlationId) ?? lineage.correlation}`, tagMax);
-  const addsTag = tagged && !tags.includes(tag) && !tag.includes('\0'); // the server would refuse every try
-  return { metadata: own ? spliced(bytes, own, lineage) : bytes, tags: addsTag ? [...tags, tag] : tags };
+  const addsTag = !tags.includes(tag) && !tag.includes('\0'); // the server would refuse every try
+  return { metadata, tags: addsTag ? [...tags, tag] : tags };
 }
 
 /** Inserts the fields that a JSON object lacks before its closing brace. To parse and write it again could change its numbers. */
-function spliced(object: Buffer, own: Record<string, unknown>, { id, correlation, trace, requestHash }: Lineage): Buffer {
+function spliced(
+  object: Buffer | undefined, own: Record<string, unknown>, { id, correlation, trace, requestHash }: Lineage,
+): string | Buffer {
   const span = 'traceparent' in own ? undefined : trace; // a state belongs to its parent
   const wanted = { $correlationId: correlation, $causationId: id, $requestHash: requestHash, traceparent: span?.traceparent, tracestate: span?.tracestate };
   const added = Object.entries(wanted).filter(([name, value]) => value && !(name in own));
-  return withFields(object, own, added.map(([name, value]) => `"${name}":${quoted(value!)}`));
+  const fields = added.map(([name, value]) => `"${name}":${quoted(value!)}`);
+  return object ? withFields(object, own, fields) : `{${fields.join()}}`;
 }
 
 /** The hash that `withContent` has put into metadata. */
-export const requestHashIn = (metadata: Buffer): string | undefined => textOf(fieldsOf(valueOf(metadata))?.$requestHash);
+export const requestHashIn = (metadata: string | Buffer): string | undefined =>
+  textOf(fieldsOf(valueOf(Buffer.from(metadata)))?.$requestHash);
 
 const textOf = (value: unknown): string | undefined => (typeof value === 'string' && value !== '' ? value : undefined);

@@ -38,7 +38,7 @@ type Call = {
 };
 
 /** Where the events of a decision lie: their partition key, and a test of their stream ids. */
-type Scope = { key: string; has: (stream: string) => boolean };
+type Scope = { key: () => string; has: (stream: string) => boolean };
 
 /**
  * One transaction, which is stored once however often its cause is handled. Its events get their ids from the cause and the
@@ -101,7 +101,7 @@ export class Once<E extends Events = Events> {
     const call: Call = { operation: 'append', target: events[0]!.stream, how: {}, strict: events[0]!.strict };
     return this.#inStep<Handled>(call, async () => {
       try {
-        return { ...(await transaction(this.#writer(call), events, ['WITHPOSITION'])), repeated: false };
+        return asFirst(await transaction(this.#writer(call), events, ['WITHPOSITION']));
       } catch (e) {
         const difference = differenceOf(e);
         if (difference === 'metadata' || (difference === 'content' && this.#cause.isJob)) return { repeated: true };
@@ -128,7 +128,7 @@ export class Once<E extends Events = Events> {
   decide(key: string, query: Query, decider: Decider<E>, options?: Deciding & Finding): Promise<Handled | undefined>;
   async decide<Input>(key: string, query: Query, decider: Decider<E, Input>, options: Deciding & Finding = {}): Promise<Handled | undefined> {
     checkOptions('decide', options, ['cache', 'last', 'allowDeleted', 'strict']);
-    const scope = { key, has: (stream: string) => hasPrefixOf(query, stream) };
+    const scope = { key: () => key, has: (stream: string) => hasPrefixOf(query, stream) };
     const call: Call = { operation: 'decide', target: key, how: options };
     return this.#decide(call, scope, decider, (watched) => decide(this.#writer(call), key, query, watched, options));
   }
@@ -140,7 +140,8 @@ export class Once<E extends Events = Events> {
   decideStream(stream: string, decider: Decider<E>, options?: Keyed & Deciding): Promise<Handled | undefined>;
   async decideStream<Input>(stream: string, decider: Decider<E, Input>, options: Keyed & Deciding = {}): Promise<Handled | undefined> {
     checkOptions('decideStream', options, ['aggregate', 'partitionKey', 'allowDeleted', 'strict']);
-    const scope = { key: options.partitionKey || keyOf(stream), has: (other: string) => other === stream };
+    const { partitionKey } = options;
+    const scope = { key: () => partitionKey || keyOf(stream), has: (other: string) => other === stream };
     const call: Call = { operation: 'decide', target: stream, how: options };
     return this.#decide(call, scope, decider, (watched) => decideStream(this.#writer(call), stream, watched, options));
   }
@@ -166,7 +167,7 @@ export class Once<E extends Events = Events> {
       };
       try {
         const appended = await run(watched);
-        if (appended) return { ...appended, repeated: false };
+        if (appended) return asFirst(appended);
       } catch (e) {
         const difference = differenceOf(e);
         // A conflict that the decider throws is about the ids of another append.
@@ -183,7 +184,7 @@ export class Once<E extends Events = Events> {
 
   /** Anybody who can read the cause can compute the ids, so only an event within the scope of the decision counts. */
   async #isStored(scope: Scope): Promise<boolean> {
-    const key = canonical(scope.key);
+    const key = canonical(scope.key());
     for (let n = 0; ; n++) {
       const e = await lookUp(this.#client.connection, this.#cause.idOf(this.#step, n), key);
       if (!e) return false;
@@ -242,13 +243,16 @@ export class Once<E extends Events = Events> {
       "the metadata of an event names another cause; once sets $causationId itself, so copy only your own fields from the cause's metadata",
       { strict: e.strict ?? how.strict },
     );
-    const added = withLineage(e, { ...lineage, trace, requestHash }, this.#options.correlationTag ?? false, onOtherCause);
+    const ofEffect = { id: lineage.id, correlation: lineage.correlation, trace, requestHash };
+    const added = withLineage(e, ofEffect, this.#options.correlationTag ?? false, onOtherCause);
     if (n === 0 && requestHash && requestHashIn(added.metadata) !== requestHash) {
       throw new SierraError("INVALIDARG withContent can't store its hash: give the first event metadata that is a JSON object without $requestHash, or none");
     }
-    return { ...e, ...added, id: this.#cause.idOf(this.#step, n) };
+    return Object.assign({ ...e }, added, { id: n === 0 ? this.id : this.#cause.idOf(this.#step, n) });
   }
 }
+
+const asFirst = (appended: Appended): Handled => Object.assign(appended, { repeated: false as const });
 
 /** What an IDCONFLICT says that the events differ in. That is empty if it does not say, and undefined for other errors. */
 function differenceOf(e: unknown): string | undefined {
