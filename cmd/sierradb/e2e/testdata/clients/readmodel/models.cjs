@@ -16,7 +16,11 @@ function open(url) {
   file.exec('PRAGMA busy_timeout = 60000');
   // The statements of node:sqlite take their values one by one, and those of this driver as an array.
   const prepare = file.prepare.bind(file);
-  file.prepare = (text) => Object.assign(prepare(text), { run: (...values) => file.run(text, values) });
+  file.prepare = (text) => {
+    const statement = prepare(text);
+    const run = statement.run.bind(statement);
+    return Object.assign(statement, { run: (...values) => run(values.flat()) });
+  };
   return file;
 }
 
