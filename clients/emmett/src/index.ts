@@ -215,7 +215,7 @@ function bigintsIn(value: unknown): bigint[] {
   const bigints: bigint[] = [];
   const holders = [[value] as object];
   for (const holder of holders) {
-    for (const part of Object.values(holder)) {
+    for (const part of Object.values(holder) as unknown[]) {
       if (typeof part === 'bigint') bigints.push(part);
       else if (typeof part === 'object' && part !== null) holders.push(part);
     }

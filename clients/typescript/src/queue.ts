@@ -25,7 +25,7 @@ export type Sender = {
 export const takesQueue = Symbol.for('sierradb.takesQueue');
 
 /** `end` makes the queue refuse further statements, which would be lost or run outside the transaction. */
-export function queueOf(sender: Sender, sql: () => unknown): { queue: object; end(): void } {
+export function queueOf(sender: Sender, sql: () => unknown): { queue: object; end: () => void } {
   let isOver = false;
   const checkOpen = () => {
     if (isOver) throw refusal('the batch of this handler has ended: use the queue only until the handler returns');

@@ -21,7 +21,7 @@ async function through(t: TestContext, { port }: Server, accept: () => Pass, add
       const pass = accept();
       for (const [from, to] of [[client, node], [node, client]] as const) {
         let passed: Promise<unknown> = Promise.resolve();
-        from.on('data', (data) => (passed = passed.then(() => pass(data, to, from === client))));
+        from.on('data', (data) => void (passed = passed.then(() => pass(data, to, from === client))));
         from.on('error', () => {}).on('close', () => to.destroy());
       }
     });

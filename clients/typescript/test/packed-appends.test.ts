@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { test, type TestContext } from 'node:test';
-import { SierraDB, type New } from 'sierradb';
+import { SierraDB } from 'sierradb';
 import { list, randomOf, Server, wire } from './server.js';
 
 /** A client that has learned that the node takes packed events. `forms` gets the form of each later transaction. */
@@ -57,7 +57,7 @@ test('packed transactions', async (t) => {
     const faults = [{ expected: '' }, { expected: 1.5 }, { expected: 7 }, { id: 'none' }, { name: '' }, { time: -1 },
       { name: undefined }, { tags: [''] }, { tags: Array.from({ length: 256 }, (_, n) => `t${n}`) }];
     for (const fault of faults) {
-      const events = [{}, {}, {}, fault].map((more) => ({ stream: 'faulty', name: 'Happened', ...more }) as New);
+      const events = [{}, {}, {}, fault].map((more) => ({ stream: 'faulty', name: 'Happened', ...more }));
       const fresh = new SierraDB(server.url);
       t.after(() => fresh.close());
       const [plain, packed] = await Promise.all([fresh, db].map((client) => client.commit(events).catch(String)));
