@@ -1,4 +1,4 @@
-//go:build queued
+//go:build !noqueued
 
 package main
 

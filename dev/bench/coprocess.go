@@ -26,7 +26,9 @@ func (b *bench) startCoprocess(cmd *exec.Cmd) (*coprocess, error) {
 	if err != nil {
 		return nil, err
 	}
-	cmd.Stderr = os.Stderr
+	if cmd.Stderr == nil {
+		cmd.Stderr = os.Stderr
+	}
 	servertest.LeadGroup(cmd) // so that it does not get the terminal's interrupt while it is still needed
 	p, err := servertest.Start(cmd, "")
 	if err != nil {

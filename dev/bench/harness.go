@@ -31,6 +31,7 @@ const harnessPatience = 2 * time.Minute
 type harness struct {
 	*coprocess
 	workloads []string
+	log       string // the file with its messages, which matter only if it fails
 }
 
 // A request asks a harness for one measurement.
@@ -84,11 +85,17 @@ func (b *bench) startHarness(ctx context.Context, name string, isOlder bool, env
 }
 
 func (b *bench) attachHarness(cmd *exec.Cmd) (*harness, error) {
+	log, err := os.CreateTemp(b.dir, "harness-")
+	if err != nil {
+		return nil, err
+	}
+	defer log.Close() // the process has its own handle
+	cmd.Stderr = log
 	program, err := b.startCoprocess(cmd)
 	if err != nil {
 		return nil, err
 	}
-	h := &harness{coprocess: program}
+	h := &harness{coprocess: program, log: log.Name()}
 	b.stops = append(b.stops, h.end)
 	names, err := h.line()
 	h.workloads = strings.Fields(names)
@@ -105,7 +112,10 @@ func (h *harness) end() error {
 func (h *harness) line() (string, error) {
 	line, err := h.out.ReadString('\n')
 	if err != nil {
-		return "", errors.New("the harness has ended or hangs; its messages are above")
+		const most = 4000
+		messages, _ := os.ReadFile(h.log)
+		return "", fmt.Errorf("the harness has ended, or was ended after %s; its last messages are:\n%s", harnessPatience,
+			messages[max(len(messages)-most, 0):])
 	}
 	return strings.TrimSpace(line), nil
 }

@@ -21,7 +21,7 @@ while read -r request; do
 	case $request in *'"close"'*) ;; *) echo ready && read -r _ && ` + result + ` ;; esac
 	echo done
 done`
-	b := new(bench)
+	b := &bench{dir: t.TempDir()}
 	t.Cleanup(func() { b.stopAll() })
 	h, err := b.attachHarness(exec.Command("sh", "-c", script))
 	if err != nil {
@@ -58,7 +58,10 @@ func TestAssignment(t *testing.T) {
 }
 
 func TestAssignment_Fails(t *testing.T) {
-	for result, want := range map[string]string{"echo 29": `printed "29", expected "30"`, "exit 1": "has ended"} {
+	for result, want := range map[string]string{
+		"echo 29":                    `printed "29", expected "30"`,
+		"echo refused >&2 && exit 1": "messages are:\nrefused",
+	} {
 		a := assignment{request: request{Calls: 10}, harnesses: []*harness{scriptedHarness(t, result)}, result: 3}
 		if _, err := a.measure(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", result, err, want)
