@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 )
 
 const clientRows = "clients"
@@ -140,7 +139,7 @@ func (b *bench) clientCell(
 ) (cell clientCell, err error) {
 	warm := b.warmOf(c.name)
 	if f.pause > 0 {
-		warm = min(warm, time.Nanosecond) // one measurement, which mostly waits
+		warm = 0 // a measurement mostly waits, and the median leaves out a slow first one
 	}
 	var turns [3]measurement
 	var used []*harness

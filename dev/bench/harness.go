@@ -219,7 +219,13 @@ func (b *bench) sizedByTime(warm time.Duration, unit int, run func(calls int) (*
 		}
 		return got, err
 	}
-	for isGrowing := warm > 0; warm > 0 || isGrowing; {
+	if warm > 0 {
+		// The first calls connect and load code, so their time says nothing about the others.
+		if _, err := run(unit); err != nil {
+			return nil, err
+		}
+	}
+	for isGrowing := false; warm > 0 || isGrowing; {
 		last := calls
 		got, err := measure()
 		if err != nil {

@@ -85,9 +85,9 @@ func TestSizedByTime(t *testing.T) {
 			t.Errorf("calls of %s: got %v, %v, want %v", perCall, asked, err, want)
 		}
 	}
-	one(time.Nanosecond, 100*time.Microsecond, 1, 1, 16, 256, 1200, 1200)
-	one(300*time.Millisecond, time.Millisecond, 64, 64, 128, 128, 128)
-	one(time.Nanosecond, time.Second, 10, 10, 10)
+	one(time.Nanosecond, 100*time.Microsecond, 1, 1, 1, 16, 256, 1200, 1200)
+	one(300*time.Millisecond, time.Millisecond, 64, 64, 64, 128, 128, 128)
+	one(time.Nanosecond, time.Second, 10, 10, 10, 10)
 	one(0, time.Millisecond, 4, 4)
 
 	failure := errors.New("wrong result")
