@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -102,10 +101,7 @@ func (s *featureStore) flush() error {
 		s.err = s.conn.Flush()
 	}
 	for ; s.unread > 0 && s.err == nil; s.unread-- {
-		var frame []byte
-		if frame, s.err = s.conn.Frame(); s.err == nil && summarize(frame).failed != "" {
-			s.err = errors.New(summarize(frame).failed)
-		}
+		_, s.err = s.conn.Result()
 	}
 	return s.err
 }
