@@ -182,9 +182,12 @@ func (b *faultyBalancer) pass(conn *proxytest.Conn, data []byte, isRequest bool)
 		b.olderTries++
 		if b.olderTries == 1 {
 			conn.Close()
-		} else {
-			fmt.Fprint(conn.Client, "-SYNTAX unknown option\r\n")
+			return nil
 		}
+		if bytes.Contains(data, []byte("COMMIT-TIMES")) { // the Go client sends it together with its first command
+			fmt.Fprint(conn.Client, "+OK\r\n")
+		}
+		fmt.Fprint(conn.Client, "-SYNTAX unknown option\r\n")
 		return nil
 	}
 	return data
