@@ -116,7 +116,7 @@ func TestImportGuide(t *testing.T) {
 	old.Must(t, "EAPPEND", "order-1", "Shipped")
 	run("> rest.jsonl")
 	run("deleted.ids")
-	if got := sh.Run(t, "cat deleted.ids\n"); got != id+" order-1\n" {
+	if got := sh.Run(t, "cat deleted.ids\n"); got != id+"\torder-1\n" {
 		t.Errorf("the events to delete are %q", got)
 	}
 	target := e2e.Dial(t, to.Addr)

@@ -91,7 +91,7 @@ class Migration:
             self.steps.run(block)
 
     def rebuild_models(self):
-        if " customer-" in self.deleted or " order-" in self.deleted:
+        if "\tcustomer-" in self.deleted or "\torder-" in self.deleted:
             for kind in list(self.models):
                 rebuild_model(self.shop, kind)
         self.shop.start_models()
