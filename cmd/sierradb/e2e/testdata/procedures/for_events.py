@@ -184,7 +184,7 @@ def forget(shop):
             "Let each read model": nothing,
             "stop writing to her stream": stop_writing,
             "Note the stream's id": nothing,
-            "Call `forget` from": call,
+            "Forget in": call,
             "Check that each read model": check_models,
             "Prepare the code": nothing,
         }
