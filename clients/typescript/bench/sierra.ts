@@ -78,7 +78,8 @@ const workloads: Record<string, (db: SierraDB, r: Request) => Promise<void>> = {
     return 1;
   }),
   'pages': (db, r) => measure(r, () => sumOf(db.pages(undefined, { untilEnd: true }), (page) => page.events.length)),
-  'follow': (db, r) => measure(r, () => sumOf(db.follow(undefined, { untilEnd: true }), (e) => (e.data as Order).cents)),
+  'follow': (db, r) =>
+    measure(r, () => sumOf(db.follow(undefined, { untilEnd: true }), (e) => (e.data as Order).cents)),
   'tags': (db, r) => measure(r, async (tag) => {
     const { events } = await db.find('{school}', { prefixes: ['{school}'], items: [{ tags: [tag] }] });
     return events.length;
