@@ -5,6 +5,10 @@ metadata:
   name: sierradb
   labels: {app: sierradb}
 spec:
+  # A client's appends keep their order only if all of its connections lead to one node.
+  sessionAffinity: ClientIP
+  sessionAffinityConfig:
+    clientIP: {timeoutSeconds: 86400} # the most that Kubernetes allows
   selector: {app: sierradb}
   ports:
     - {name: client, port: 9090}

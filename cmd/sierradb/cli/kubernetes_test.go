@@ -51,6 +51,16 @@ func TestKubernetes_Apply(t *testing.T) {
 	}
 }
 
+// TestKubernetes_Service wants all connections of a client at one node, which keeps its appends in order.
+func TestKubernetes_Service(t *testing.T) {
+	service, _, _ := strings.Cut(repositoryFile(t, "deploy/kubernetes.yaml"), "\n---\n")
+	for _, text := range []string{"  name: sierradb\n", "  sessionAffinity: ClientIP\n", "{timeoutSeconds: 86400}"} {
+		if !strings.Contains(service, text) {
+			t.Errorf("the Service for clients lacks %q", text)
+		}
+	}
+}
+
 // TestKubernetes_Pods gives the arguments and variables of the manifest to a founder and to a further pod.
 func TestKubernetes_Pods(t *testing.T) {
 	args := regexp.MustCompile(`--\S+`).FindAllString(statefulSet(t), -1)
