@@ -1,17 +1,62 @@
 # The summary of an alert says what has happened, and its description what to do. "make golden PKG=./cmd/sierradb/cli"
 # prints docs/reference/alerts.md from this file.
+#
+# If a job has its own label node, and lacks honor_labels, Prometheus renames the server's label to exported_node. Many
+# jobs for Kubernetes do, so each label_replace below undoes that. SierraLabelsRenamed reports the other labels.
 groups:
   - name: sierradb
     rules:
+      # A node that crashes again and again may answer a scrape in each minute.
       - alert: SierraDown
-        expr: up{job=~"sierradb.*"} == 0
+        expr: >-
+          up{job=~"sierradb.*"} == 0
+          or avg_over_time(up{job=~"sierradb.*"}[10m]) < 0.5 and changes(up{job=~"sierradb.*"}[10m]) > 4
         for: 1m
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} gives no metrics"
           description: >-
             If /readyz of that node answers, check the password and the TLS settings of Prometheus. Otherwise read the
-            node's log, and start it again.
+            node's log, and start it again. The alert also fires for a node that keeps crashing, and has missed most
+            scrapes of the last ten minutes.
+
+      # A pod that is deleted or pending is no target, so it has no series up. While one node is left, that node reports
+      # the others. The range ends the alert for a store that was removed on purpose.
+      - alert: SierraStoreGone
+        expr: >-
+          count by (job) (count_over_time(up{job=~"sierradb.*"}[1d]) or count_over_time(sierradb_build_info[1d]))
+          unless on (job) (up{job=~"sierradb.*"} or sierradb_build_info)
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "All nodes of the job {{ $labels.job }} have disappeared from Prometheus"
+          description: >-
+            Start the nodes again. On Kubernetes, look for pods that are pending or deleted. If the nodes run, check the
+            service discovery of Prometheus. If you have removed the store or renamed its job, silence this alert for a
+            day. It ends a day after the last scrape, even if the store is still gone.
+
+      # One metric stands for each label that the rules or the dashboard use.
+      - alert: SierraLabelsRenamed
+        expr: >-
+          count by (job) (
+          sierradb_buckets{exported_state!=""}
+          or sierradb_node_role{exported_role!=""}
+          or sierradb_group_lag_events{exported_group!=""}
+          or sierradb_user_connections{exported_user!=""}
+          or sierradb_reader_lag_events{exported_name!=""}
+          or sierradb_backup_warning{exported_kind!=""}
+          or sierradb_log_differs_at_entry{exported_bucket!=""}
+          or sierradb_buckets_retention_paused{exported_clock!=""}
+          or sierradb_moves{exported_reason!=""}
+          or sierradb_command_duration_seconds_count{exported_command!=""}
+          or sierradb_command_errors_total{exported_code!=""})
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The job {{ $labels.job }} overwrites labels of the server, so other alerts may be wrong or missing"
+          description: >-
+            Set honor_labels to true in that job of Prometheus. The job gives its targets a label that the server uses
+            too, such as group, role or state.
 
       # A node that is cut off knows no leader while the others serve, so all have to say so.
       - alert: SierraNoLeader
@@ -72,8 +117,9 @@ groups:
       # A node that is cut off misses all others, so the majority decides. A node without replicas endangers no bucket.
       - alert: SierraNodeGone
         expr: >-
-          avg by (job, node) (sierradb_node_up) <= 0.5
-          unless on (job, node) sierradb_node_role{role=~"joining|drained"}
+          avg by (job, node) (label_replace(sierradb_node_up, "node", "$1", "exported_node", "(.+)")) <= 0.5
+          unless on (job, node)
+          label_replace(sierradb_node_role{role=~"joining|drained"}, "node", "$1", "exported_node", "(.+)")
         for: 1m
         labels: {severity: page}
         annotations:
@@ -83,7 +129,9 @@ groups:
             node" in docs/operating/failures.md.
 
       - alert: SierraNodeUnused
-        expr: max by (job, node, role) (sierradb_node_role{role=~"joining|drained"}) > 0
+        expr: >-
+          max by (job, node, role)
+          (label_replace(sierradb_node_role{role=~"joining|drained"}, "node", "$1", "exported_node", "(.+)")) > 0
         for: 1h
         labels: {severity: ticket}
         annotations:
@@ -137,7 +185,9 @@ groups:
             usually the cause. See "A slow store" in docs/operating/troubleshooting.md.
 
       - alert: SierraReplicaBehind
-        expr: max by (job, node) (sierradb_replica_behind_seconds) > 30
+        expr: >-
+          max by (job, node)
+          (label_replace(sierradb_replica_behind_seconds, "node", "$1", "exported_node", "(.+)")) > 30
         for: 5m
         labels: {severity: ticket}
         annotations:

@@ -1,5 +1,6 @@
 # Run by ".ci/run lint", on the rules without their descriptions, which are fixed texts.
-# Series have a value for each minute.
+# Most series have a value for each minute.
+# Each expr is a query of dashboard.json, for the job sierradb and rates over 5m. TestMonitoring_Dashboard checks that.
 rule_files: [alerts.yaml]
 evaluation_interval: 30s
 
@@ -17,6 +18,188 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, job: sierradb, instance: "a"}
             exp_annotations: {summary: "a gives no metrics"}
+
+  - name: one node keeps crashing, one is restarted twice, and one misses a few scrapes
+    interval: 30s
+    input_series:
+      - {series: 'up{job="sierradb",instance="a"}', values: 1 0 0 1 0 0 1 0 0 1 0 0 1 0 0 1x30}
+      - {series: 'up{job="sierradb",instance="b"}', values: 1 0 0 1 0 0 1x39}
+      - {series: 'up{job="sierradb",instance="c"}', values: 1 1 0 1 1 0 1 1 0 1 1 0 1 1 0 1x30}
+    alert_rule_test:
+      - alertname: SierraDown
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: page, job: sierradb, instance: a}
+            exp_annotations: {summary: "a gives no metrics"}
+      - {alertname: SierraDown, eval_time: 15m, exp_alerts: []}
+
+  - name: the pods disappear one after the other, and come back
+    interval: 1m
+    input_series:
+      - {series: 'up{job="sierradb",instance="a"}', values: 1x9 stale _x9 1x5}
+      - {series: 'up{job="sierradb",instance="b"}', values: 1x4 stale}
+      - {series: 'sierradb_node_up{job="sierradb",instance="a",node="0"}', values: 1x9 stale _x9 1x5}
+      - {series: 'sierradb_node_up{job="sierradb",instance="a",node="1"}', values: 1x4 0x4 stale _x9 1x5}
+      - {series: 'up{job="other",instance="c"}', values: 1x4 stale}
+    alert_rule_test:
+      - {alertname: SierraStoreGone, eval_time: 9m, exp_alerts: []}
+      - {alertname: SierraStoreGone, eval_time: 11m, exp_alerts: []}
+      - alertname: SierraStoreGone
+        eval_time: 13m
+        exp_alerts:
+          - exp_labels: {severity: page, job: sierradb}
+            exp_annotations: {summary: "All nodes of the job sierradb have disappeared from Prometheus"}
+      - {alertname: SierraStoreGone, eval_time: 21m, exp_alerts: []}
+    promql_expr_test:
+      - eval_time: 3m
+        expr: >-
+          count(avg by (node)
+          (label_replace(sierradb_node_up{job="sierradb"}, "node", "$1", "exported_node", "(.+)")) <= 0.5)
+          > sum(1 - up{job="sierradb"}) or sum(1 - up{job="sierradb"})
+          or last_over_time(max(count by (instance) (sierradb_node_up{job="sierradb"}))[1d:1m])
+        exp_samples: [{value: 0}]
+      - eval_time: 8m
+        expr: >-
+          count(avg by (node)
+          (label_replace(sierradb_node_up{job="sierradb"}, "node", "$1", "exported_node", "(.+)")) <= 0.5)
+          > sum(1 - up{job="sierradb"}) or sum(1 - up{job="sierradb"})
+          or last_over_time(max(count by (instance) (sierradb_node_up{job="sierradb"}))[1d:1m])
+        exp_samples: [{value: 1}]
+      - eval_time: 18m
+        expr: >-
+          count(avg by (node)
+          (label_replace(sierradb_node_up{job="sierradb"}, "node", "$1", "exported_node", "(.+)")) <= 0.5)
+          > sum(1 - up{job="sierradb"}) or sum(1 - up{job="sierradb"})
+          or last_over_time(max(count by (instance) (sierradb_node_up{job="sierradb"}))[1d:1m])
+        exp_samples: [{value: 2}]
+
+  - name: no node answers in a job with our name, and in a job that is shared with other programs
+    interval: 1m
+    input_series:
+      - {series: 'up{job="sierradb",instance="a"}', values: 1 0x9}
+      - {series: 'sierradb_build_info{job="sierradb",instance="a"}', values: 1 stale}
+      - {series: 'up{job="pods",instance="b"}', values: 1 0x9}
+      - {series: 'sierradb_build_info{job="pods",instance="b"}', values: 1 stale}
+      - {series: 'up{job="pods",instance="other"}', values: 1x10}
+      - {series: 'sierradb_build_info{job="healthy",instance="c"}', values: 1x10}
+    alert_rule_test:
+      - alertname: SierraStoreGone
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: page, job: pods}
+            exp_annotations: {summary: "All nodes of the job pods have disappeared from Prometheus"}
+    promql_expr_test:
+      - eval_time: 5m
+        expr: >-
+          count(avg by (node)
+          (label_replace(sierradb_node_up{job="sierradb"}, "node", "$1", "exported_node", "(.+)")) <= 0.5)
+          > sum(1 - up{job="sierradb"}) or sum(1 - up{job="sierradb"})
+          or last_over_time(max(count by (instance) (sierradb_node_up{job="sierradb"}))[1d:1m])
+        exp_samples: [{value: 1}]
+
+  - name: a job has its own label node, while node 1 is behind, node 2 is gone, and node 3 is drained
+    interval: 1m
+    input_series:
+      - {series: 'up{job="sierradb",instance="a",node="host-a"}', values: 1x65}
+      - {series: 'up{job="sierradb",instance="b",node="host-b"}', values: 1x65}
+      - {series: 'sierradb_node_up{job="sierradb",instance="a",node="host-a",exported_node="0"}', values: 1x65}
+      - {series: 'sierradb_node_up{job="sierradb",instance="a",node="host-a",exported_node="1"}', values: 1x65}
+      - {series: 'sierradb_node_up{job="sierradb",instance="a",node="host-a",exported_node="2"}', values: 0x65}
+      - {series: 'sierradb_node_up{job="sierradb",instance="a",node="host-a",exported_node="3"}', values: 0x65}
+      - {series: 'sierradb_node_up{job="sierradb",instance="b",node="host-b",exported_node="0"}', values: 1x65}
+      - {series: 'sierradb_node_up{job="sierradb",instance="b",node="host-b",exported_node="1"}', values: 1x65}
+      - {series: 'sierradb_node_up{job="sierradb",instance="b",node="host-b",exported_node="2"}', values: 0x65}
+      - {series: 'sierradb_node_up{job="sierradb",instance="b",node="host-b",exported_node="3"}', values: 0x65}
+      - series: 'sierradb_node_role{job="sierradb",instance="a",node="host-a",exported_node="0",role="active"}'
+        values: 1x65
+      - series: 'sierradb_node_role{job="sierradb",instance="a",node="host-a",exported_node="1",role="active"}'
+        values: 1x65
+      - series: 'sierradb_node_role{job="sierradb",instance="a",node="host-a",exported_node="2",role="active"}'
+        values: 1x65
+      - series: 'sierradb_node_role{job="sierradb",instance="a",node="host-a",exported_node="3",role="drained"}'
+        values: 1x65
+      - series: 'sierradb_replica_behind_seconds{job="sierradb",instance="a",node="host-a",exported_node="1"}'
+        values: 60x65
+    alert_rule_test:
+      - alertname: SierraNodeGone
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: page, job: sierradb, node: "2"}
+            exp_annotations: {summary: "Node 2 is unreachable: do not stop another node"}
+      - alertname: SierraReplicaBehind
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb, node: "1"}
+            exp_annotations: {summary: "Node 1 does not keep up"}
+      - alertname: SierraNodeUnused
+        eval_time: 62m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb, node: "3", role: drained}
+            exp_annotations: {summary: "Node 3 has been drained for an hour, and has no replicas"}
+      - {alertname: SierraLabelsRenamed, eval_time: 10m, exp_alerts: []}
+    promql_expr_test:
+      - eval_time: 3m
+        expr: >-
+          count(avg by (node)
+          (label_replace(sierradb_node_up{job="sierradb"}, "node", "$1", "exported_node", "(.+)")) <= 0.5)
+          > sum(1 - up{job="sierradb"}) or sum(1 - up{job="sierradb"})
+          or last_over_time(max(count by (instance) (sierradb_node_up{job="sierradb"}))[1d:1m])
+        exp_samples: [{value: 2}]
+      - eval_time: 3m
+        expr: >-
+          max by (node)
+          (label_replace(sierradb_replica_behind_seconds{job="sierradb"}, "node", "$1", "exported_node", "(.+)"))
+        exp_samples: [{labels: '{node="1"}', value: 60}]
+      - eval_time: 3m
+        expr: >-
+          count by (role) (max by (node, role)
+          (label_replace(sierradb_node_role{job="sierradb"}, "node", "$1", "exported_node", "(.+)")))
+        exp_samples: [{labels: '{role="active"}', value: 3}, {labels: '{role="drained"}', value: 1}]
+
+  - name: two jobs overwrite labels of the server, and one has honor_labels
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_buckets{job="states",instance="a",state="texas",exported_state="ok"}', values: 4x9}
+      - series: 'sierradb_group_lag_events{job="groups",instance="a",group="canary",exported_group="mail"}'
+        values: 0x9
+      - {series: 'sierradb_group_lag_events{job="honors",instance="a",group="mail",state="texas"}', values: 0x9}
+    alert_rule_test:
+      - {alertname: SierraLabelsRenamed, eval_time: 4m, exp_alerts: []}
+      - alertname: SierraLabelsRenamed
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: states}
+            exp_annotations:
+              summary: >-
+                The job states overwrites labels of the server, so other alerts may be wrong or missing
+          - exp_labels: {severity: ticket, job: groups}
+            exp_annotations:
+              summary: >-
+                The job groups overwrites labels of the server, so other alerts may be wrong or missing
+
+  - name: the dashboard shows appends with conditions, and damaged partitions
+    interval: 1m
+    input_series:
+      - series: 'sierradb_command_duration_seconds_bucket{job="sierradb",instance="a",command="ETAPPEND",le="1"}'
+        values: 0x9
+      - series: 'sierradb_command_duration_seconds_bucket{job="sierradb",instance="a",command="ETAPPEND",le="+Inf"}'
+        values: 0+60x9
+      - {series: 'sierradb_partitions_damaged{job="sierradb",instance="a"}', values: 8x9}
+    promql_expr_test:
+      - eval_time: 6m
+        expr: >-
+          histogram_quantile(0.5, sum by (le)
+          (rate(sierradb_command_duration_seconds_bucket{job="sierradb",command=~"E[MT]?APPEND"}[5m])))
+        exp_samples: [{value: 1}]
+      - eval_time: 6m
+        expr: >-
+          histogram_quantile(0.99, sum by (le)
+          (rate(sierradb_command_duration_seconds_bucket{job="sierradb",command=~"E[MT]?APPEND"}[5m])))
+        exp_samples: [{value: 1}]
+      - eval_time: 6m
+        expr: >-
+          sum(sierradb_partitions_damaged{job="sierradb"})
+        exp_samples: [{value: 8}]
 
   - name: one node is cut off, and later the others lose their leaders, too
     interval: 1m
@@ -567,19 +750,6 @@ tests:
           - exp_labels: {severity: ticket, job: sudden}
             exp_annotations:
               summary: "Far more events were trimmed than usual: if that is a mistake, undo it while a backup has them"
-
-  - name: one compaction takes an hour, and one never ends
-    interval: 1m
-    input_series:
-      - {series: 'sierradb_buckets_unswept{job="sierradb",instance="a"}', values: 1x400}
-      - {series: 'sierradb_buckets_unswept{job="sierradb",instance="b"}', values: 1x60 0x339}
-    alert_rule_test:
-      - {alertname: SierraDeletedEventsStay, eval_time: 1h, exp_alerts: []}
-      - alertname: SierraDeletedEventsStay
-        eval_time: 370m
-        exp_alerts:
-          - exp_labels: {severity: ticket, job: sierradb, instance: "a"}
-            exp_annotations: {summary: "Deleted events stay in the files of a: EDELETED says why"}
 
   - name: deletions near their limit, below it, and without one
     interval: 1m

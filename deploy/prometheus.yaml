@@ -9,6 +9,7 @@ rule_files: [alerts.yaml]
 
 scrape_configs:
   - job_name: sierradb
+    honor_labels: true # Labels that you give the targets must not replace those of the server.
     scheme: https
     tls_config:
       ca_file: ca.crt

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
 	"io"
 	"log/slog"
 	"maps"
@@ -11,6 +12,7 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"sierradb/core/event"
@@ -112,8 +114,57 @@ func TestMonitoring_Metrics(t *testing.T) {
 func TestMonitoring_Alerts(t *testing.T) {
 	rules := repositoryFile(t, "deploy/alerts.yaml")
 	want := namesIn(t, rules, `alert: (\w+)`)
-	if got := namesIn(t, repositoryFile(t, "deploy/alerts_test.yaml"), `alertname: (\w+)`); !slices.Equal(got, want) {
-		t.Errorf("deploy/alerts_test.yaml has the alerts\n%v\nwant\n%v", got, want)
+	cases := repositoryFile(t, "deploy/alerts_test.yaml") + repositoryFile(t, "deploy/alerts_hours_test.yaml")
+	if got := namesIn(t, cases, `alertname: (\w+)`); !slices.Equal(got, want) {
+		t.Errorf("the tests in deploy have the alerts\n%v\nwant\n%v", got, want)
 	}
 	golden(t, "../../../docs/reference/alerts.md", alertsPage(t, rules))
+}
+
+// dashboardQueries returns the queries of all panels, for the job sierradb and rates over five minutes.
+func dashboardQueries(t *testing.T) []string {
+	t.Helper()
+	var dashboard struct {
+		Panels []struct{ Targets []struct{ Expr string } }
+	}
+	if err := json.Unmarshal([]byte(repositoryFile(t, "deploy/dashboard.json")), &dashboard); err != nil {
+		t.Fatal(err)
+	}
+	variables := strings.NewReplacer("$job", "sierradb", "$__rate_interval", "5m")
+	var queries []string
+	for _, panel := range dashboard.Panels {
+		for _, target := range panel.Targets {
+			queries = append(queries, variables.Replace(target.Expr))
+		}
+	}
+	return queries
+}
+
+// TestMonitoring_Dashboard wants the queries that promtool tests to be those of the dashboard, which it can't read.
+func TestMonitoring_Dashboard(t *testing.T) {
+	queries := dashboardQueries(t)
+	for _, tested := range namesIn(t, repositoryFile(t, "deploy/alerts_test.yaml"), `expr: >-\n((?: {10}.*\n)+)`) {
+		if query := strings.Join(strings.Fields(tested), " "); !slices.Contains(queries, query) {
+			t.Errorf("deploy/alerts_test.yaml tests a query that the dashboard lacks: %s", query)
+		}
+	}
+}
+
+// TestMonitoring_RenamedLabels guards against jobs with labels of their own. Prometheus then gives the server's label
+// of the same name the prefix exported_, so the rules must undo that or report it.
+func TestMonitoring_RenamedLabels(t *testing.T) {
+	rules := repositoryFile(t, "deploy/alerts.yaml")
+	used := rules + strings.Join(dashboardQueries(t), "\n")
+	for _, label := range namesIn(t, allMetrics(t), `[{,](\w+)="`) {
+		isUsed := regexp.MustCompile(`(\$labels\.|by \([\w, ]*|[{,])\b` + label + `\b`).MatchString(used)
+		if isUsed && label != "le" && label != "node" && !strings.Contains(rules, "{exported_"+label+`!=""}`) {
+			t.Errorf("a rule or a panel uses the label %s, which SierraLabelsRenamed lacks", label)
+		}
+	}
+	for _, match := range regexp.MustCompile(`(?:by|on) \([\w, ]*\bnode\b[\w, ]*\)[\s(]*(\w+)`).
+		FindAllStringSubmatch(used, -1) {
+		if match[1] != "label_replace" {
+			t.Errorf("%q needs the label_replace that restores the label node", match[0])
+		}
+	}
 }
