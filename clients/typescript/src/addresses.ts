@@ -3,6 +3,10 @@ import { isIP, isIPv6 } from 'node:net';
 
 export type Address = { host: string; port: number; tls: boolean; username?: string; password?: string };
 
+/** An address as a node reports it, without credentials. */
+export const textOf = ({ host, port }: Pick<Address, 'host' | 'port'>): string =>
+  host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
+
 // A password may have commas in it, and @ if no comma follows.
 const item = /^[\s,]*(?:([a-z][a-z\d+.-]*):\/\/)?(?:([^/?@\s,:]*(?::[^/?@\s]*(?:@[^/?@\s,]+)*)?)@)?([^\s,]*)/i;
 

@@ -70,6 +70,9 @@ export class CallOrder {
   }
 }
 
+/** Whether all earlier calls of the other kind have ended. */
+export const hasCome = (turn: Turn): boolean => turn.line.turns[0] === turn;
+
 /** A key has several spellings. What is no key stays as it is, and the node judges it. */
 export function uuidOf({ stream, partitionKey }: Target): string {
   try {

@@ -59,6 +59,8 @@ export type ClientOptions = Login & Correlating & {
   patience?: Duration | number | undefined;
   /** Puts the texts of errors from codecs, handlers and their SQL into logs and spans. They may quote events' data. */
   logErrorTexts?: boolean | undefined;
+  /** `false` sends all reads to the usual node, also those of the buckets that it lacks. */
+  routeReads?: boolean | undefined;
   /** Has no effect: every client is strict, and refuses `false`. */
   strict?: boolean | undefined;
 };
@@ -66,7 +68,7 @@ export type ClientOptions = Login & Correlating & {
 const briefPatience = 5000; // milliseconds for which a worker tries to pause its group
 const page = 1000; // events or streams that are asked for at once
 const clientOptions = [
-  'strict', 'patience', 'user', 'password', 'tls', 'name', 'correlationTag', 'tracing', 'logErrorTexts',
+  'strict', 'patience', 'user', 'password', 'tls', 'name', 'correlationTag', 'tracing', 'logErrorTexts', 'routeReads',
 ];
 const workOptions = [
   'name', 'concurrency', 'count', 'delay', 'maxLease', 'signal', 'onError', 'untilEnd', 'idsOf', 'strict',
@@ -99,6 +101,7 @@ export class SierraDB<E extends Events = Events> {
     checkFlag('logErrorTexts', logErrorTexts);
     this.#mistakes = new Mistakes(logErrorTexts ?? false);
     checkFlag('correlationTag', correlationTag);
+    checkFlag('routeReads', options.routeReads);
     if (tracing && (typeof tracing.current !== 'function' || typeof tracing.wrap !== 'function')) {
       throw new TypeError("tracing must have the hooks current and wrap, as in import { tracing } from 'sierradb/otel'");
     }
@@ -109,6 +112,7 @@ export class SierraDB<E extends Events = Events> {
     this.#patience = millisecondsOf('patience', patience ?? 30_000);
     this.#probes = new Connection(this.#nodes, this.#mistakes, this.#patience, 0, probeName);
     this.#shared = new Connection(this.#nodes, this.#mistakes, this.#patience);
+    if (options.routeReads ?? true) this.#shared.routeReads();
     const inSpan = spansOf(tracing, url, this.#mistakes.logErrorTexts);
     this.#writer = { connection: this.#shared, inSpan, patience: this.#patience, watchesStates: watchesStates in options };
     this.#correlating = { correlationTag, tracing: tracing || undefined };

@@ -1,14 +1,15 @@
 import { setMaxListeners } from 'node:events';
 import { ErrorReply } from 'redis';
-import { CallOrder, type Kind, type Target, type Turn } from './call-order.js';
+import { CallOrder, hasCome, type Kind, type Target, type Turn } from './call-order.js';
 import {
   CertificateRefused, Matched, SierraError, Unknown, WrongVersion, alsoUnknown, asOwn, isFull,
 } from './errors.js';
 import type { Sent } from './event.js';
 import { codeOf, Lane, needsUpgrade } from './lane.js';
 import { Lanes } from './lanes.js';
+import { Leaders } from './leaders.js';
 import { Limit } from './limit.js';
-import { Lost, type Command, type Word } from './link.js';
+import { Lost, type Command, type Link, type Word } from './link.js';
 import type { Mistakes } from './mistakes.js';
 import { shortest, type Nodes } from './nodes.js';
 import { checkWords } from './options.js';
@@ -63,6 +64,7 @@ export class Connection {
   readonly #order = new CallOrder();
   readonly #retries = new RetryOrder();
   readonly #lanes: Lanes;
+  #leaders: Leaders | undefined;
   // Clients that fail together must not retry together. A factor for each call would change the order of the calls.
   readonly #jitter = (1 + Math.random()) / 2;
 
@@ -88,10 +90,17 @@ export class Connection {
     return this.#end.signal.aborted;
   }
 
+  /** Lets `read` go to the leader of a bucket that the usual node lacks. One connection of a client may do so. */
+  routeReads(): void {
+    const usualLink = () => this.#lanes.of('read').link(this.#nodes.silence(this.#patience, this.#extra));
+    this.#leaders = new Leaders(this.#nodes, usualLink);
+  }
+
   /** Ends all requests, with an error. */
   close(why: unknown): void {
     this.#end.abort(why);
     this.#lanes.close();
+    this.#leaders?.close();
   }
 
   /** Sends a command until it is answered. All commands here may be sent twice: reads change nothing, and events have ids. */
@@ -101,7 +110,17 @@ export class Connection {
 
   /** `ask` for a read that does not block. It waits for no change, except the earlier ones of its `target`. */
   read<Reply>(words: Word[], target?: ReadTarget): Promise<Reply> {
-    return this.#ask({ words, events: [], isRead: true, target });
+    const link = target && this.#leaders?.linkFor(words, target);
+    if (!link) return this.#ask({ words, events: [], isRead: true, target });
+    const read = (turn: Turn) => this.#readRouted<Reply>(link, words, { ...target, turn });
+    return target.turn ? read(target.turn) : this.inOneTurn(target, read);
+  }
+
+  /** Both tries have one turn, so a later change overtakes neither. A read that has to wait takes the usual way. */
+  async #readRouted<Reply>(link: Link, words: Word[], target: ReadTarget & { turn: Turn }): Promise<Reply> {
+    checkWords(words);
+    const reply = hasCome(target.turn) ? await this.#leaders?.read(link, words) : undefined;
+    return reply === undefined ? this.#ask({ words, events: [], isRead: true, target }) : (reply as Reply);
   }
 
   /** Runs several reads of a target, which no later change of it overtakes. */

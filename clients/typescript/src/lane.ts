@@ -5,7 +5,7 @@ import type { Limit } from './limit.js';
 import { Lost, type Command, type Link } from './link.js';
 import type { Nodes } from './nodes.js';
 
-const elsewhere = ['UNAVAILABLE', 'LOADING', 'TIMEOUT', 'DENIED']; // perhaps not at another node
+export const elsewhere = ['UNAVAILABLE', 'LOADING', 'TIMEOUT', 'DENIED']; // perhaps not at another node
 
 /** The command needs a store format or a release that some node lacks. No other node would serve it either. */
 export const needsUpgrade = (e: unknown): boolean =>

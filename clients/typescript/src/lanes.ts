@@ -31,7 +31,7 @@ export class Lanes {
     return this.#lanes.read.progress + this.#lanes.change.progress;
   }
 
-  /** The lane for the next try of a call that has entered. This alone decides where a read goes. */
+  /** The lane for the next try of a call that has entered. */
   of(kind: Kind): Lane {
     return this.#lanes[kind];
   }

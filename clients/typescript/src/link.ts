@@ -1,5 +1,6 @@
 import { isIP, type LookupFunction } from 'node:net';
 import type { ConnectionOptions } from 'node:tls';
+import * as redis from 'redis';
 import { createClient, ErrorReply, RESP_TYPES } from 'redis';
 import type { Address } from './addresses.js';
 import type { Limit } from './limit.js';
@@ -30,7 +31,15 @@ export class Lost extends Error {
   }
 }
 
-type Hello = { version: Buffer; max_argument_bytes?: number; max_command_bytes?: number };
+/** What a node has said of itself. */
+export type Greeting = { id: string; version: string; partitions: number };
+
+/** Makes a link one for routed reads. `usual` is the index of the usual node, and `isWanted` judges a server's id. */
+export type Routing = { usual: number; isWanted: (id: string) => boolean };
+
+type Hello = {
+  version: Buffer; peer_id?: Buffer; num_partitions?: number; max_argument_bytes?: number; max_command_bytes?: number;
+};
 
 const growthMax = 16; // how many times as large as its packed events a command can be in the other form
 const pingEvery = 3000; // milliseconds; less than the idle timeout of a load balancer
@@ -40,6 +49,12 @@ const argumentOf = (word: Word): string | Buffer => (typeof word === 'object' ? 
 // These are given with each command, because some versions forget them otherwise. The time-out of node-redis 6 would end a command
 // that waits behind a slow write.
 const commandOptions = { typeMapping: { [RESP_TYPES.BLOB_STRING]: Buffer }, timeout: undefined };
+
+// With these, node-redis sends nothing by itself, and still reads the replies of RESP3. Its version 5 sends HELLO for
+// any protocol that is named, and version 6, which has DEFAULT_RESP, for any but 2.
+const withoutHandshake: object = {
+  RESP: 'DEFAULT_RESP' in redis ? 2 : undefined, disableClientInfo: true, maintNotifications: 'disabled',
+};
 
 // createClient builds a class with all commands of Redis whenever its options differ from those of the call before,
 // which blocks the event loop. A duplicate reuses the class of its original, which is never connected.
@@ -51,6 +66,10 @@ export class Link {
   readonly #client;
   #opened: Promise<unknown>;
   readonly #connecting = new AbortController();
+  readonly address: Address;
+  readonly greeting: Promise<Greeting>;
+  /** TLS checks the certificate and the host name. */
+  readonly isVerified: boolean;
   readonly silence: number;
   readonly traffic = new Traffic();
   /** Makes the next link to the node begin with another IP address of its name. */
@@ -64,22 +83,33 @@ export class Link {
   #last: Promise<unknown> = Promise.resolve(); // settles when nothing is owed
 
   /** A node that owes a reply, and neither sends nor takes bytes for `silence` milliseconds counts as lost. */
-  constructor({ host, port, ...url }: Address, login: Login, silence: number, lookup: LookupFunction, noteFailure: () => void) {
+  constructor(
+    address: Address, login: Login, silence: number, lookup: LookupFunction, noteFailure: () => void, routing?: Routing,
+  ) {
+    const { host, port, ...url } = address;
     const { user: username = url.username, password = url.password, tls, name } = login;
     const secure = { ...(isIP(host) === 0 && { servername: host }), ...(typeof tls === 'object' && tls) };
+    this.address = address;
+    this.isVerified = Boolean(tls || url.tls) && verifies(secure);
     this.silence = silence;
     this.noteFailure = noteFailure;
     const socket = { host, port, connectTimeout: Math.min(silence, 5000), socketTimeout: silence, autoSelectFamily: true, reconnectStrategy: false, signal: this.#connecting.signal } as const;
     original ??= createOriginal();
-    this.#client = original.duplicate({
-      socket: tls || url.tls ? { lookup, ...secure, ...socket, tls: true } : { lookup, ...socket },
+    const ordinary = {
       ...(name !== undefined && { name }),
       ...(username !== undefined && { username }),
       ...(password !== undefined && { password }),
-      disableOfflineQueue: true,
       pingInterval: Math.min(silence / 3, pingEvery), // an idle connection is one on which nothing comes, too
+    };
+    this.#client = original.duplicate({
+      socket: tls || url.tls ? { lookup, ...secure, ...socket, tls: true } : { lookup, ...socket },
+      disableOfflineQueue: true,
+      ...(routing ? withoutHandshake : ordinary),
     }).on('error', settled); // whoever has asked hears of it
-    this.#opened = this.traffic.capture(() => this.#client.connect()).then(() => this.#greet());
+    if (routing) this.#client.unref();
+    const hello = routing ? helloWith(username, password, name) : ['HELLO'];
+    this.greeting = this.traffic.capture(() => this.#client.connect()).then(() => this.#greet(hello, routing));
+    this.#opened = this.greeting;
     this.#opened.catch(settled);
   }
 
@@ -169,14 +199,22 @@ export class Link {
     return isUnchecked ? words.filter((_, i) => i !== 3) : words;
   }
 
-  /** It sends HELLO again, because node-redis does not keep the reply to its own. */
-  async #greet(): Promise<void> {
+  /** A reported address may lead to another store, which must not get the password. */
+  async #checkId({ usual, isWanted }: Routing): Promise<void> {
+    const id = await this.#client.sendCommand<Buffer>(['CLIENT', 'ROUTED', String(usual)], commandOptions);
+    if (!isWanted(String(id))) throw new Error('the server is no leader that the client needs');
+  }
+
+  /** An ordinary link sends HELLO again, because node-redis does not keep the reply to its own. */
+  async #greet(words: string[], routing: Routing | undefined): Promise<Greeting> {
     try {
-      const hello = this.#client.sendCommand<Hello>(['HELLO'], commandOptions);
+      if (routing) await this.#checkId(routing);
+      const hello = this.#client.sendCommand<Hello>(words, commandOptions);
       const commitTimes = this.#client.sendCommand(['CLIENT', 'COMMIT-TIMES', 'ON'], commandOptions);
       commitTimes.catch(settled); // a server of 0.11 refuses it
-      const { version: name, max_argument_bytes: argumentMax = 0, max_command_bytes: commandMax = 0 } = await hello;
-      const version = String(name);
+      const node = await hello;
+      const { max_argument_bytes: argumentMax = 0, max_command_bytes: commandMax = 0 } = node;
+      const version = String(node.version);
       this.#version = version;
       this.#packedMax = Math.min(argumentMax, commandMax / growthMax);
       if (tooOld.test(version)) {
@@ -185,6 +223,7 @@ export class Link {
       }
       if (!version.startsWith('0.11.')) await commitTimes;
       this.#wasOpened = true;
+      return { id: String(node.peer_id), version, partitions: node.num_partitions ?? 0 };
     } catch (e) {
       this.close();
       throw e;
@@ -205,3 +244,11 @@ export class Link {
     this.#connecting.abort();
   }
 }
+
+function helloWith(user: string | undefined, password: string | undefined, name: string | undefined): string[] {
+  return ['HELLO', '3', ...(password ? ['AUTH', user ?? 'default', password] : []), ...(name ? ['SETNAME', name] : [])];
+}
+
+/** A program's own check of the host name may accept any. */
+const verifies = ({ rejectUnauthorized, checkServerIdentity }: ConnectionOptions): boolean =>
+  (rejectUnauthorized ?? process.env.NODE_TLS_REJECT_UNAUTHORIZED !== '0') && !checkServerIdentity;

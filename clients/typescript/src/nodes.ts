@@ -1,7 +1,7 @@
 import dns from 'node:dns';
 import type { LookupFunction } from 'node:net';
-import { parseAddresses, type Address } from './addresses.js';
-import { Link, type Login } from './link.js';
+import { parseAddresses, textOf, type Address } from './addresses.js';
+import { Link, type Login, type Routing } from './link.js';
 import { Host, optionsIn, shuffled } from './spread.js';
 
 /** The milliseconds that a node has for a reply, however short the patience. */
@@ -19,6 +19,7 @@ export class Nodes {
   #turn = 0;
   #silent = 0; // how often a node was silent since the last reply
   met = false; // one has answered
+  onLink: ((link: Link) => void) | undefined; // is told of each new link to the usual node
 
   constructor(list: string, login: Login) {
     this.#login = login;
@@ -28,6 +29,10 @@ export class Nodes {
       this.#hosts = this.#addresses.map(() => new Host());
     }
     this.#rotations = this.#addresses.map(() => 0);
+  }
+
+  get addresses(): readonly Address[] {
+    return this.#addresses;
   }
 
   get count(): number {
@@ -53,6 +58,17 @@ export class Nodes {
   }
 
   connect(silence: number, name = this.#login.name): Link {
+    const link = this.#connect(silence, name);
+    this.onLink?.(link);
+    return link;
+  }
+
+  /** A link for routed reads, which ends once it has been idle for `silence` milliseconds. */
+  connectRouted(address: Address, silence: number, routing: Routing): Link {
+    return new Link(address, this.#login, silence, rotated(0), () => {}, routing);
+  }
+
+  #connect(silence: number, name: string | undefined): Link {
     const node = this.#turn % this.count;
     const host = this.#hosts[node];
     if (host) return new Link(this.#addresses[node]!, { ...this.#login, name }, silence, ...host.route());
@@ -78,7 +94,7 @@ export class Nodes {
 
   /** The addresses, without credentials. */
   toString(): string {
-    return this.#addresses.map(({ host, port }) => (host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`)).join(', ');
+    return this.#addresses.map(textOf).join(', ');
   }
 }
 

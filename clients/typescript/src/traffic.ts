@@ -37,6 +37,11 @@ export class Traffic {
     return this.#greeting === undefined ? 0 : (this.#socket?.bytesRead ?? 0) - this.#greeting + this.#moves;
   }
 
+  /** The other end of the socket. */
+  get remote(): { host: string; port: number } {
+    return { host: this.#socket?.remoteAddress ?? '', port: this.#socket?.remotePort ?? 0 };
+  }
+
   /** Watches the writes until they are done. */
   noteRequest(): void {
     this.#greeting ??= this.#socket?.bytesRead;
