@@ -45,7 +45,7 @@ def test_only_the_events_around_a_time_need_commit_times() -> None:
             return {b"events": [e] if e else [], b"has_more": False}
 
         with pytest.raises(StopIteration) as end:
-            next(version_at(SimpleNamespace(ask=ask), "s", None, 50))
+            next(version_at(SimpleNamespace(ask=ask, ask_stream=ask), "s", None, 50))
         return end.value.value
 
     assert search((9,), (5, 51), (4, 50)) == 4

@@ -66,6 +66,7 @@ from ._events import (
 from ._forget import ERASED, FORGOTTEN, Deletion, Erased, Trimmed
 from ._groups import DUE, Group, GroupConsumer, GroupState, Job, JobState, PendingEvent
 from ._id_from import id_from
+from ._leaders import Leaders
 from ._lineage import Correlating, TraceContext, Tracing
 from ._move import MovePreview
 from ._once import Handled, View
@@ -81,7 +82,7 @@ from ._runtime import Threads
 from ._selection import select
 from ._spans import CallTracing, TracedCall
 from ._state import State
-from ._strict import refuse_unsafe
+from ._strict import check_flag, refuse_unsafe
 
 __all__ = [
     "CHECKPOINT_TABLE_SQL",
@@ -189,7 +190,9 @@ class SierraDB:
 
     `correlation_tag` gives the events of `once` the tag `$correlation:<id>`, by which the console finds all effects of
     a request. `tracing` runs each handler in a span, and writes the current span into the events of `once`: see
-    `sierradb.otel`."""
+    `sierradb.otel`.
+
+    `route_reads=False` sends all reads to the usual node, also those of the buckets that it lacks."""
 
     def __init__(
         self,
@@ -205,6 +208,7 @@ class SierraDB:
         correlation_tag: bool = False,
         tracing: Tracing | None = None,
         log_error_texts: bool = False,
+        route_reads: bool = True,
     ) -> None:
         refuse_unsafe("strict", strict, True, "every client is strict, so pass it to the calls that need it")
         self._correlating = Correlating(correlation_tag, tracing)
@@ -214,6 +218,8 @@ class SierraDB:
         self._usual, hasty, self._waiting = self._commands.options()
         self._shared, self._hasty = self._open(self._usual), self._open(hasty)
         self._commands.shared = self._shared, self._hasty
+        if check_flag("route_reads", route_reads):
+            self._commands.leaders = Leaders(self._commands, self._urls, self._opener, Threads())
         self._following: set[Connections] = set()
         self._closed = threading.Event()
 
@@ -890,6 +896,8 @@ class SierraDB:
         self._closed.set()
         for connections in self._shared, self._hasty, *self._following:
             finish(connections.close())
+        if self._commands.leaders:
+            finish(self._commands.leaders.close())
 
     def __enter__(self) -> Self:
         return self
@@ -926,13 +934,16 @@ class SierraDB:
 
     def _open(self, options: dict[str, Any], name: str = "") -> Connections:
         urls = [_addresses.renamed(url, name) if name else url for url in self._urls]
+        return Connections(self._commands, self._opener(urls, options))
 
+    @staticmethod
+    def _opener(urls: list[str], options: dict[str, Any]) -> Callable[[Greet], list[redis.Redis]]:
         def open_nodes(greet: Greet) -> list[redis.Redis]:
             # Its own retries are off: they know nothing of ids, and their number depends on its version.
             more = {"retry": Retry(NoBackoff(), 0), "redis_connect_func": lambda new: finish(greet(new))}
             return [_sockets.blocking_node(url, options | more) for url in urls]
 
-        return Connections(self._commands, open_nodes)
+        return open_nodes
 
     def _follow(
         self, steps: _core.Steps, until_end: bool, on_passed: Callable[[str], object] | None
@@ -978,7 +989,7 @@ class SierraDB:
                 pause = _time.sleep if self._commands.is_in_handler() else self._closed.wait
                 pause(step)
             else:
-                to = own or (self._hasty if step.hasty else self._shared)
+                to = step.leader or own or (self._hasty if step.hasty else self._shared)
                 try:
                     reply = finish(to.send(step))
                 except redis.RedisError as e:

@@ -4,7 +4,7 @@ import ipaddress
 import os
 import re
 import ssl
-from urllib.parse import parse_qsl, quote, unquote, urlencode
+from urllib.parse import parse_qsl, quote, unquote, urlencode, urlsplit
 
 from ._spread import shuffled
 
@@ -70,6 +70,25 @@ def renamed(url: str, name: str) -> str:
     """A URL of `nodes` whose connections have another name."""
     address, _, query = url.rpartition("?")
     return f"{address}?{urlencode({**dict(parse_qsl(query)), 'client_name': name})}"
+
+
+def address_of(url: str) -> str:
+    """The host and port in a URL of `nodes`."""
+    return urlsplit(url).netloc.rpartition("@")[2]
+
+
+def moved(url: str, address: str) -> str:
+    """A URL of `nodes` with another host and port. It raises ValueError if they can't be read."""
+    place, _ = _read(address, "redis://", 9090, hidden=False, is_url=False)
+    start, _, query = url.rpartition("?")
+    return f"{start.removesuffix(address_of(url))}{place}?{query}"
+
+
+def is_verified(url: str) -> bool:
+    """Whether TLS checks the certificate and the host name for a URL of `nodes`."""
+    options = dict(parse_qsl(url.rpartition("?")[2].lower()))
+    checks = options.get("ssl_check_hostname"), options.get("ssl_cert_reqs", "required")
+    return url.startswith("rediss:") and checks == ("true", "required")
 
 
 def spreads(typed: str) -> bool:

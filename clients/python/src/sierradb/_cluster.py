@@ -73,11 +73,15 @@ class Cluster:
 
 
 def state(commands: Commands) -> Steps:
-    s = _Fields((yield from commands.ask(["ECLUSTER", "STATE"])))
+    yield Give(cluster_of((yield from commands.ask(["ECLUSTER", "STATE"]))))
+
+
+def cluster_of(reply: dict[bytes, Any]) -> Cluster:
+    s = _Fields(reply)
     buckets = [_bucket(_Fields(b)) for b in s("buckets")]
     nodes = [_node(_Fields(n)) for n in s("nodes")]
     waiting = [text.decode() for text in s("waiting")]
-    yield Give(Cluster(s("node"), nodes, buckets, s("factor"), bool(s("settled")), waiting))
+    return Cluster(s("node"), nodes, buckets, s("factor"), bool(s("settled")), waiting)
 
 
 class _Fields:

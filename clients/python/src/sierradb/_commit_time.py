@@ -17,7 +17,7 @@ def version_at(commands: Commands, stream: str, key: Key, time: int) -> Asking[i
     """The version of the last event whose commit time is at most `time`, or None if the stream had no event yet. It
     checks the events on both sides of that time, because a node goes by timestamps where it has no commit times."""
     for _ in range(_ROUNDS):
-        page = yield from commands.ask(["ESCAN", stream, "+", "-", "COUNT", 1, *keyed(key)])
+        page = yield from commands.ask_stream(["ESCAN", stream, "+", "-", "COUNT", 1, *keyed(key)])
         last = _first_of(page)
         if last is None:
             if first_version := page.get(b"first_version"):
@@ -31,7 +31,7 @@ def version_at(commands: Commands, stream: str, key: Key, time: int) -> Asking[i
             continue
         if later.version == 0:
             return None
-        page = yield from commands.ask(["ESCAN", stream, later.version - 1, later.version - 1, *keyed(key)])
+        page = yield from commands.ask_stream(["ESCAN", stream, later.version - 1, later.version - 1, *keyed(key)])
         before = _first_of(page)
         if before is None:
             raise _trimmed(stream, later.version)

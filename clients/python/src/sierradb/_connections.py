@@ -51,6 +51,8 @@ class ConnectionState:
 
     node: int  # `Commands.node` at that time
     version: str = ""  # of the server
+    id: str = ""  # of the node
+    partitions: int = 0
     packed_max: int | None = None  # the bytes of a packed append; None until the node has been asked
     owed: int = 0  # replies; it rises before a command is sent, so that no interrupt can hide one
 
@@ -72,6 +74,8 @@ class Connections:
     """A pool of connections to the current node. The pools of redis-py only lend their settings, because they can
     neither wait for an open connection nor give back an idle one."""
 
+    _IDLE_KEPT = 1  # the last connection of a worker has its leases
+
     def __init__(self, commands: Commands, open_nodes: Callable[[Greet], list[Any]]) -> None:
         self._commands = commands
         self._closed = False
@@ -85,7 +89,7 @@ class Connections:
         """Makes all that a forked process must not share with its parent."""
         self._states: WeakKeyDictionary[Any, ConnectionState] = WeakKeyDictionary()
         self._spared: dict[Any, bool] = {}  # for each connection, whether the call of a handler is using it
-        self._idle = Idle(self._blocks, self._drop)
+        self._idle = Idle(self._blocks, self._drop, self._IDLE_KEPT)
         self._last: Any = None  # the connection of the last command
         self._left: dict[Any, set[bytes]] = {}  # connections to nodes that the client has left, with their receipts
         self._next_ping = 0.0  # of those
@@ -100,7 +104,7 @@ class Connections:
             self._begin()
         attempt = _Attempt(is_after_close=self._closed)
         try:
-            return await self._send(step, attempt, converse or _converse)
+            return await self._send(step, attempt, converse or converse_once)
         except Exception as e:
             if self._closed and not attempt.is_after_close and not attempt.has_connection:
                 raise redis.ConnectionError(_UNSENT) from e
@@ -175,13 +179,21 @@ class Connections:
         state = ConnectionState(self._commands.node)
         try:
             await _done(connection.on_connect())
-            state.version = await _check_version(connection)
+            await _ask_for_node(connection, state)
             if not state.version.startswith("0.11."):
                 await _done(connection.send_command("CLIENT", "COMMIT-TIMES", "ON"))
                 await _done(connection.read_response())
-        except LOST as e:
-            raise unmet(e) from e
+        except redis.RedisError as e:
+            await self._note_greeting(None)
+            if isinstance(e, LOST):
+                raise unmet(e) from e
+            raise
+        await self._note_greeting(state)
         self._states[connection] = state
+
+    async def _note_greeting(self, state: ConnectionState | None) -> None:
+        if self._commands.leaders:
+            await self._commands.leaders.note_greeting(state)
 
     async def _drop(self, connection: Any) -> None:
         self._states.pop(connection, None)
@@ -288,14 +300,17 @@ class Connections:
                 self._idle.put(connection)
 
 
-async def _check_version(connection: Any) -> str:
+async def _ask_for_node(connection: Any, state: ConnectionState) -> None:
     """It sends HELLO again, because not all releases of redis-py keep the reply to their own."""
     await _done(connection.send_command("HELLO"))
-    version: str = (await _done(connection.read_response()))[b"version"].decode()
+    hello = await _done(connection.read_response())
+    version: str = hello[b"version"].decode()
     if _TOO_OLD.match(version):
         needs = "this client needs 0.11.0 or newer: upgrade the servers first"
         raise redis.ResponseError(f"NOPROTO the server runs SierraDB {version}, and {needs}")
-    return version
+    state.version = version
+    state.id = hello.get(b"peer_id", b"").decode()
+    state.partitions = hello.get(b"num_partitions", 0)
 
 
 async def _is_quiet(connection: Any) -> bool:
@@ -341,7 +356,7 @@ async def _ask_for_packing(connection: Any, state: ConnectionState) -> int:
     return size_limit(*replies)
 
 
-async def _converse(node: Any, connection: Any, state: ConnectionState, step: Send) -> Any:
+async def converse_once(node: Any, connection: Any, state: ConnectionState, step: Send) -> Any:
     if step.unpacked and state.packed_max is None:
         state.packed_max = await _ask_for_packing(connection, state)
     words = words_for(state, step)

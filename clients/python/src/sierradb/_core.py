@@ -65,6 +65,7 @@ class Send(NamedTuple):
     since: float = 0.0  # when its first try began to wait
     may_share: bool = False  # a batch with other commands
     unpacked: Callable[[], list[Any]] | None = None  # gives the other form, if the last word has packed events
+    leader: Any = None  # the connections for a routed read
 
 
 class Give(NamedTuple):
@@ -144,6 +145,7 @@ class Commands:
         self.node = 0  # counts on when one does not serve, which retires the connections made before
         self.hosts: list[Host] = []  # one for each node, if the client spreads
         self.shared: tuple[Any, ...] = ()  # the pools that calls share, which make room for other connections
+        self.leaders: Any = None  # the `Leaders` of a client that routes reads
         self.met = False  # a server has answered
         self.silent_since = math.inf  # when the first try began that none has answered since
         self.closed = False
@@ -277,6 +279,23 @@ class Commands:
             yield random.uniform(pause / 2, pause)  # so that calls which fail together don't come back together
             pause = min(2 * pause, 1.0)
 
+    def ask_stream(self, words: list[Any]) -> Asked:
+        """`ask` for ESVER, ESCAN, or EREAD from a version, which the leader of the stream's bucket may answer."""
+        leader = self.leaders and self.leaders.leader_for(words)
+        return self._ask_leader(leader, words) if leader else self.ask(words)
+
+    def _ask_leader(self, leader: Any, words: list[Any]) -> Asked:
+        """After one try, the read takes the usual way, with all its patience."""
+        try:
+            return (yield Send(words, since=time.monotonic(), may_share=True, leader=leader))
+        except Overdue:
+            raise
+        except (Displaced, redis.DataError):
+            pass  # that says nothing about the leader
+        except redis.RedisError as e:
+            leader.is_lost |= _explained(e)[0] in ELSEWHERE | REFUSED
+        return (yield from self.ask(words))
+
     def _silence_of(self, asked: float, hasty: bool) -> float:
         """Notes and returns for how long a try that has failed has waited for a silent node."""
         took, limit = time.monotonic() - asked, self.hasty if hasty else self.limit
@@ -359,11 +378,11 @@ class Commands:
         while more and limit != 0:
             count = min(count, limit or count)
             if backwards:
-                page = yield from self.ask(["ESCAN", stream, at, "-", "COUNT", count, *keyed(key)])
+                page = yield from self.ask_stream(["ESCAN", stream, at, "-", "COUNT", count, *keyed(key)])
                 events = [event(e) for e in page[b"events"]]
             else:
                 at = 0 if at == "-" else at  # EREAD has no word for the first version
-                page = yield from self.ask(["EREAD", stream, "FROM", at, "COUNT", count, *keyed(key), "PACKED"])
+                page = yield from self.ask_stream(["EREAD", stream, "FROM", at, "COUNT", count, *keyed(key), "PACKED"])
                 events = events_of(page)
             wanted = [e for e in events if stop is None or (e.version > stop if backwards else e.version < stop)]
             yield GiveEach(wanted)
@@ -377,7 +396,7 @@ class Commands:
 
     def version(self, stream: str, key: Key, strict: bool | None = None) -> Steps:
         self.strictness.check_stream_ids([stream], strict)
-        yield Give((yield from self.ask(["ESVER", stream, *keyed(key)])))
+        yield Give((yield from self.ask_stream(["ESVER", stream, *keyed(key)])))
 
     def wait_for_cluster(self, patience: Duration) -> Steps:
         limit = seconds(patience)

@@ -38,7 +38,7 @@ def decide_stream(
         try:
             return (yield from commands.transaction(events, ["WITHPOSITION"], strict, effects=effects))
         except WrongVersion:
-            current = yield from commands.ask(["ESVER", stream, *keyed(key)])
+            current = yield from commands.ask_stream(["ESVER", stream, *keyed(key)])
             # With the same version, the error is about another stream of the decision.
             if current == version or time.monotonic() > deadline:
                 raise

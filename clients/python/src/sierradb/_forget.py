@@ -112,5 +112,5 @@ def await_deleted(
 
 
 def first_version(commands: Commands, stream: str, *, partition_key: Key) -> Asking[int]:
-    page = yield from commands.ask(["ESCAN", stream, "-", "+", "COUNT", 1, *keyed(partition_key)])
+    page = yield from commands.ask_stream(["ESCAN", stream, "-", "+", "COUNT", 1, *keyed(partition_key)])
     return int(page.get(b"first_version", 0))

@@ -39,7 +39,7 @@ def visit(
 
     while True:
         count = int(min(PAGE, until + 1 - start))
-        page = yield from commands.ask(["EREAD", stream, "FROM", start, "COUNT", count, *keyed(key), "PACKED"])
+        page = yield from commands.ask_stream(["EREAD", stream, "FROM", start, "COUNT", count, *keyed(key), "PACKED"])
         events = events_of(page)
         if anchor:
             if not events or (events[0].version, events[0].id) != anchor or events[0].name == ERASED:

@@ -16,9 +16,10 @@ WAIT_MAX = 2.0  # seconds after which a waiting call asks the node for a connect
 class Idle:
     """It has no lock, which an interrupt or a fork could leave locked: whoever removes a connection has it."""
 
-    def __init__(self, blocks: bool, drop: Callable[[Any], Coroutine[Any, Any, None]]) -> None:
+    def __init__(self, blocks: bool, drop: Callable[[Any], Coroutine[Any, Any, None]], kept: int) -> None:
         self._blocks = blocks  # the client is the one for threads
         self._drop = drop
+        self._kept = kept  # connections that never expire
         self._connections: list[tuple[Any, float]] = []  # each with the time of its return, the oldest first
         self._waiting: deque[Future[Any]] = deque()
         self._timer: threading.Timer | asyncio.TimerHandle | asyncio.Task[None] | None = None
@@ -66,7 +67,7 @@ class Idle:
                 self._connections.append((connection, time.monotonic()))
 
     def _plan_expiry(self) -> None:
-        if self._timer or len(self._connections) < 2:
+        if self._timer or len(self._connections) <= self._kept:
             return
         if self._blocks:
             self._timer = timer = threading.Timer(IDLE_AFTER, self._begin_expiry)
@@ -84,8 +85,7 @@ class Idle:
             self._timer = asyncio.create_task(self._expire())
 
     async def _expire(self) -> None:
-        """Closes old connections, but not the last one: that of a worker has its leases."""
-        for connection, since in self._connections[:-1]:
+        for connection, since in self._connections[: -self._kept or None]:
             if time.monotonic() - since >= IDLE_AFTER:
                 with suppress(Exception):  # a call has taken it meanwhile, or it is broken
                     self._connections.remove((connection, since))

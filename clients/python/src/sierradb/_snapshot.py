@@ -77,7 +77,7 @@ class Snapshots:
     def _read_one(self, start: int | str) -> Asking[Event | None]:
         """Reads no more than it must, because a snapshot may be large."""
         try:
-            page = yield from self._commands.ask(["ESCAN", self._stream, start, "-", "COUNT", 1, *self._key])
+            page = yield from self._commands.ask_stream(["ESCAN", self._stream, start, "-", "COUNT", 1, *self._key])
         except SierraError as e:
             if e.code not in UNREADABLE:
                 raise

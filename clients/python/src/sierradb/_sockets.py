@@ -48,6 +48,10 @@ class _Blocking(redis.Connection):
         _limit_unsent(sock)
         return sock
 
+    def peer(self) -> Any:
+        assert self._sock is not None
+        return self._sock.getpeername()
+
     def send_packed_command(self, command: Any, check_health: bool = True) -> None:
         super().send_packed_command(list(_pieces(command)), check_health)  # type: ignore[no-untyped-call, unused-ignore]
 
@@ -137,6 +141,10 @@ class _Async(redis.asyncio.Connection):
         self._silence = _Silence(self._reader)
         self._writer.transport.set_write_buffer_limits(PIECE)
         _limit_unsent(self._writer.get_extra_info("socket"))
+
+    def peer(self) -> Any:
+        assert self._writer is not None
+        return self._writer.get_extra_info("peername")
 
     def pack_command(self, *words: Any) -> list[bytes]:
         """redis-py lets hiredis do this only for its blocking connections."""

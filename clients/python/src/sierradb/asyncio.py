@@ -46,6 +46,7 @@ from ._decide import AsyncDecider, AsyncReturned, Found
 from ._events import OMITTED, Appended, Closed, Duration, Event, Expected, Key, New, Stream, Time, fixed, listed
 from ._forget import Deletion, Erased, Trimmed
 from ._groups import Group, GroupConsumer, GroupState, Job, JobState, PendingEvent
+from ._leaders import Leaders
 from ._lineage import Correlating, Tracing
 from ._move import MovePreview
 from ._once import Handled, View
@@ -57,7 +58,7 @@ from ._retention import Policy, PolicyEffect
 from ._runtime import Tasks
 from ._selection import select
 from ._state import State
-from ._strict import refuse_unsafe
+from ._strict import check_flag, refuse_unsafe
 
 CONNECTIONS = 32  # for all that is asked at the same time; a loop of `follow` has one of its own
 
@@ -87,6 +88,7 @@ class SierraDB:
         correlation_tag: bool = False,
         tracing: Tracing | None = None,
         log_error_texts: bool = False,
+        route_reads: bool = True,
     ) -> None:
         refuse_unsafe("strict", strict, True, "every client is strict, so pass it to the calls that need it")
         self._correlating = Correlating(correlation_tag, tracing)
@@ -94,6 +96,7 @@ class SierraDB:
         self._commands = Commands(patience, len(self._urls), tracing, self._urls[0], log_error_texts)
         self._commands.take_options(url)
         self._usual, self._hasty_options, self._waiting = self._commands.options()
+        self._routes_reads = check_flag("route_reads", route_reads)
         self._loop: asyncio.AbstractEventLoop | None = None
         self._begin()
 
@@ -101,6 +104,8 @@ class SierraDB:
         """Makes all that belongs to one event loop."""
         self._shared, self._hasty = self._open(self._usual), self._open(self._hasty_options)
         self._commands.shared = self._shared, self._hasty
+        if self._routes_reads:
+            self._commands.leaders = Leaders(self._commands, self._urls, self._opener, Tasks())
         self._following: set[Connections] = set()
         self._batches = Batches(self._commands, CONNECTIONS)
         self._closed = asyncio.Event()
@@ -593,6 +598,8 @@ class SierraDB:
         self._closed.set()
         for connections in self._shared, self._hasty, *self._following:
             await connections.close()
+        if self._commands.leaders:
+            await self._commands.leaders.close()
 
     async def __aenter__(self) -> Self:
         return self
@@ -649,12 +656,15 @@ class SierraDB:
 
     def _open(self, options: dict[str, Any], name: str = "") -> Connections:
         urls = [_addresses.renamed(url, name) if name else url for url in self._urls]
+        return Connections(self._commands, self._opener(urls, options))
 
+    @staticmethod
+    def _opener(urls: list[str], options: dict[str, Any]) -> Callable[[Greet], list[redis.asyncio.Redis]]:
         def open_nodes(greet: Greet) -> list[redis.asyncio.Redis]:
             more = {"retry": Retry(NoBackoff(), 0), "redis_connect_func": greet}
             return [_sockets.async_node(url, options | more) for url in urls]
 
-        return Connections(self._commands, open_nodes)
+        return open_nodes
 
     async def _follow(
         self, steps: _core.Steps, until_end: bool, on_passed: Callable[[str], object] | None
@@ -708,7 +718,9 @@ class SierraDB:
                 return None
             reply, fault = None, None
             if isinstance(step, _core.Send):
-                reply, fault = await self._send(step, own or (self._hasty if step.hasty else self._shared))
+                reply, fault = await self._send(
+                    step, step.leader or own or (self._hasty if step.hasty else self._shared)
+                )
             elif isinstance(step, float):
                 await (asyncio.sleep(step) if self._commands.is_in_handler() else _comes(self._closed, step))
             else:
