@@ -176,7 +176,9 @@ func (r *recipeRun) compareHandlers(p *modelProgram) {
 			rates[handler] = append(rates[handler], float64(*rebuildEvents)/r.rebuild(p, handler).Seconds())
 		}
 	}
-	median := func(handler string) float64 { return slices.Sorted(slices.Values(rates[handler][1:]))[*rebuildRounds/2] }
+	median := func(handler string) float64 {
+		return slices.Sorted(slices.Values(rates[handler][1:]))[*rebuildRounds/2]
+	}
 	r.Logf("events a second: %.0f with a round trip for each, %.0f with queued, %.0f with batched",
 		median("orders_each"), median("simple"), median("orders"))
 }
