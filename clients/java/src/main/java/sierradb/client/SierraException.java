@@ -40,6 +40,8 @@ public class SierraException extends RuntimeException {
     public static final String MATCHED = "MATCHED";
     /** The transaction is too large, or its condition needs too long a search. */
     public static final String TOOLARGE = "TOOLARGE";
+    /** A routed read has found an event that the usual node may not know. The client repeats the read there. */
+    public static final String TOONEW = "TOONEW";
     /** The node is overloaded, or a limit is reached. */
     public static final String BUSY = "BUSY";
     /** The disk is full. */
