@@ -301,7 +301,7 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
     @CheckReturnValue
     public ReadModel readModel(String name, DataSource database, Projection projection) {
         Objects.requireNonNull(database, "database");
-        Checkpoint checkpoint = new Checkpoint(name, new SqlPool(database, name, SqlPool.SILENCE));
+        Checkpoint checkpoint = new Checkpoint(name, new SqlPool(database, name));
         return new ReadModel(probes, this::start, checkpoint, projection);
     }
 

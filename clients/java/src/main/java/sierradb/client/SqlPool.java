@@ -13,6 +13,7 @@ import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Supplier;
 import javax.sql.DataSource;
 
 /**
@@ -20,14 +21,14 @@ import javax.sql.DataSource;
  * one, or lend them untested. So if it is slow, further threads ask it, and the first connection that answers is used.
  */
 final class SqlPool {
-    /** How long a session goes on before it is checked. */
-    static final Duration SILENCE = Duration.ofSeconds(10);
     static final ExecutorService THREADS = Executors.newCachedThreadPool(task -> {
         Thread thread = new Thread(task, "sierradb-read-model-probe");
         thread.setDaemon(true);
         return thread;
     });
 
+    // How long a session goes on before it is checked.
+    private static final Duration SILENCE = Duration.ofSeconds(10);
     private static final Duration STARVED_AFTER = Duration.ofMillis(500);
     private static final int FURTHER_REQUESTS_MAX = 16;
     private static final int REQUESTS_PER_SILENCE = 5;
@@ -38,20 +39,25 @@ final class SqlPool {
 
     private final DataSource database;
     private final String model;
-    private final Duration silence;
+    private final Supplier<CompletableFuture<Void>> timers;
     private final Semaphore furtherRequests = new Semaphore(FURTHER_REQUESTS_MAX);
     private final AtomicInteger borrowers = new AtomicInteger();
     private volatile Deadline starvedFrom = Deadline.after(STARVED_AFTER);
     private volatile Deadline testsUntil = Deadline.after(Duration.ZERO);
 
-    SqlPool(DataSource database, String model, Duration silence) {
-        this.database = database;
-        this.model = model;
-        this.silence = silence;
+    SqlPool(DataSource database, String model) {
+        this(database, model, () -> new CompletableFuture<Void>().orTimeout(SILENCE.toNanos(), TimeUnit.NANOSECONDS));
     }
 
-    Duration silence() {
-        return silence;
+    SqlPool(DataSource database, String model, Supplier<CompletableFuture<Void>> timers) {
+        this.database = database;
+        this.model = model;
+        this.timers = timers;
+    }
+
+    /** Returns a future that fails when a session is to be checked. */
+    CompletableFuture<Void> startTimer() {
+        return timers.get();
     }
 
     /** Returns a session in which each statement commits. */
@@ -101,7 +107,7 @@ final class SqlPool {
     private Connection await(CompletableFuture<Connection> first) throws ExecutionException, InterruptedException {
         while (true) {
             try {
-                return first.get(silence.toNanos() / REQUESTS_PER_SILENCE, TimeUnit.NANOSECONDS);
+                return first.get(SILENCE.toNanos() / REQUESTS_PER_SILENCE, TimeUnit.NANOSECONDS);
             } catch (TimeoutException slow) {
                 if (furtherRequests.tryAcquire()) {
                     CompletableFuture.runAsync(() -> request(first, true), THREADS).thenRun(furtherRequests::release);

@@ -7,7 +7,6 @@ import java.sql.SQLException;
 import java.sql.Statement;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
 
 /**
  * A connection of the application. It goes back as it came, since some pools pass it on as they get it.
@@ -70,7 +69,7 @@ final class SqlSession implements AutoCloseable {
 
     private synchronized void planCheck() {
         if (!ended) {
-            timer = new CompletableFuture<Void>().orTimeout(pool.silence().toNanos(), TimeUnit.NANOSECONDS);
+            timer = pool.startTimer();
             timer.exceptionally(late -> {
                 SqlPool.THREADS.execute(this::check);
                 return null;

@@ -10,28 +10,33 @@ import java.sql.DatabaseMetaData;
 import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
-import java.time.Duration;
 import java.util.Deque;
 import java.util.List;
 import java.util.Objects;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedDeque;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.Semaphore;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
 import javax.sql.DataSource;
 import org.junit.jupiter.api.Test;
 
-/** After a failover, the old connections of a fake PostgreSQL answer nothing until they are aborted. */
+/**
+ * After a failover, the old connections of a fake PostgreSQL answer nothing until they are aborted. A timer runs out
+ * only when such a connection hangs, or when a test says so.
+ */
 class SilenceTest {
-    private final Semaphore probes = new Semaphore(0);
+    private final BlockingQueue<CompletableFuture<Void>> timers = new LinkedBlockingQueue<>();
     private final Deque<Connection> idle = new ConcurrentLinkedDeque<>();
     private final AtomicInteger server = new AtomicInteger(); // a connection answers while its own is the current one
     private final List<String> statements = new CopyOnWriteArrayList<>();
     private final Checkpoint checkpoint = new Checkpoint("m", new SqlPool(
             fake(DataSource.class, (method, arguments) -> Objects.requireNonNullElseGet(idle.poll(), this::connect)),
-            "m", Duration.ofMillis(500)));
+            "m", this::startTimer));
     private final RunCheckpoint run = new RunCheckpoint(checkpoint, Projection.of(Query.all(), (sql, e) -> { }),
             new WriteCheck());
 
@@ -67,8 +72,24 @@ class SilenceTest {
 
     @Test
     void aSlowHandlerOnAHealthyConnectionGoesOn() throws Exception {
-        assertTrue(run.swap("Aa", "Ab", 0, sql -> probes.acquire(2)));
+        assertTrue(run.swap("Aa", "Ab", 0, sql -> {
+            for (int check = 0; check < 2; check++) {
+                expire(timers.take());
+                timers.take().join(); // of the session that looks for the transaction
+            }
+            timers.take(); // the third check is planned
+        }));
         assertEquals(2, statements.stream().filter(text -> text.matches("UPDATE .*'enable_seqscan', NULL.*")).count());
+    }
+
+    private CompletableFuture<Void> startTimer() {
+        CompletableFuture<Void> timer = new CompletableFuture<>();
+        timers.add(timer);
+        return timer;
+    }
+
+    private static void expire(CompletableFuture<Void> timer) {
+        timer.completeExceptionally(new TimeoutException());
     }
 
     private Connection connect() {
@@ -79,6 +100,7 @@ class SilenceTest {
                 return null;
             }
             if (own != server.get() || aborted.getCount() == 0) {
+                List.copyOf(timers).forEach(SilenceTest::expire);
                 aborted.await();
                 throw new SQLException("the socket is closed", "08006");
             }
@@ -101,7 +123,6 @@ class SilenceTest {
     private String answer(String statement) {
         statements.add(statement);
         if (statement.contains("pg_stat_activity")) {
-            probes.release();
             return server.get() == 0 ? "1" : "0";
         }
         return statement.contains("to_regclass") ? "1 Aa" : "7 8";
