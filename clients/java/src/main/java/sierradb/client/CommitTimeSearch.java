@@ -2,6 +2,7 @@ package sierradb.client;
 
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
+import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;
 
@@ -47,7 +48,7 @@ final class CommitTimeSearch {
 
     /** Returns nothing if the stream has changed meanwhile. */
     private OptionalLong search() {
-        Reply end = read("ESCAN", "+", "-", "COUNT", 1);
+        Reply end = scan("+", "-", "COUNT", 1);
         Event last = firstOf(end).orElse(null);
         if (last == null) {
             long firstVersion = end.get("first_version").numberOr(0);
@@ -68,14 +69,14 @@ final class CommitTimeSearch {
         if (count == 0) {
             return OptionalLong.of(0);
         }
-        Event before = firstOf(read("ESCAN", count - 1, count - 1)).orElseThrow(() -> trimmedBefore(count));
+        Event before = firstOf(scan(count - 1, count - 1)).orElseThrow(() -> trimmedBefore(count));
         return isLater(before) ? OptionalLong.empty() : OptionalLong.of(count);
     }
 
     private Optional<Event> firstLater() {
-        Reply page = read("EREAD", "FROM", "TIME", time.toEpochMilli() + 1, "COUNT", 1);
+        Reply page = readOneFrom("TIME", time.toEpochMilli() + 1);
         while (firstOf(page).isEmpty() && page.get("has_more").isTrue()) {
-            page = read("EREAD", "FROM", page.get("position").bytes(), "COUNT", 1);
+            page = readOneFrom(page.get("position").bytes());
         }
         return firstOf(page);
     }
@@ -87,8 +88,13 @@ final class CommitTimeSearch {
                 + "store's commit times")).isAfter(time);
     }
 
-    private Reply read(String name, Object... arguments) {
-        return pool.read(stream, stream.command(name, arguments));
+    private Reply scan(Object... arguments) {
+        return pool.read(stream, stream.command("ESCAN", arguments));
+    }
+
+    /** This read is not routed, because a leader keeps the order only for a read from a version. */
+    private Reply readOneFrom(Object... start) {
+        return pool.read(stream.command("EREAD", "FROM", List.of(start), "COUNT", 1));
     }
 
     private static Optional<Event> firstOf(Reply page) {

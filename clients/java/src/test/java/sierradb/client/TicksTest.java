@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.io.IOException;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -21,6 +22,7 @@ import org.junit.jupiter.api.TestFactory;
 
 /** The order of appends with {@link Options#appendToLeaders}, at nodes whose clocks differ. */
 class TicksTest {
+    private static final Instant COMMITTED = Instant.parse("2026-01-01T00:00:00Z");
     private static final Map<String, Consumer<SierraDB>> CAUSES = Map.of(
             "append at the current node", db -> db.append(eventIn(0, "Cause")),
             "append at the leader", db -> db.append(eventIn(1, "Cause")),
@@ -68,6 +70,16 @@ class TicksTest {
             Servers.waitFor(() -> pair.db.version(streamIn(1)).isPresent() && pair.count(1, "ESVER") > 0);
             pair.db.append(eventIn(1, "Effect"));
             assertEquals(0, pair.count(1, "EAPPEND") + pair.count(0, "ETICK") + pair.count(1, "ETICK"));
+        }
+    }
+
+    /** A leader refuses events that are too new only in a read from a version. */
+    @Test
+    void aSearchByTimeStaysAtTheUsualNode() throws IOException, InterruptedException {
+        Aggregate<Integer> before = new Aggregate<>(() -> 0, (count, e) -> count + 1).at(COMMITTED.minusSeconds(1));
+        try (Pair pair = new Pair(false)) {
+            Servers.waitFor(() -> pair.db.load(streamIn(1), before).state() == 0 && pair.count(1, "ESCAN") > 0);
+            assertEquals(0, pair.count(1, "EREAD"));
         }
     }
 
@@ -219,10 +231,17 @@ class TicksTest {
                 case "ECLUSTER" -> state();
                 case "CLIENT" -> isImpostor ? id(5) : id(node);
                 case "ESVER" -> 0;
+                case "ESCAN", "EREAD" -> page(words.get(1));
                 default -> Map.of("partition_id", 0, "partition_sequence", 0, "first_partition_sequence", 0,
                         "stream_version", 0, "events", List.of(Map.of("stream_version", 0)), "tick", clocks[node],
                         "position", "A");
             });
+        }
+
+        private static Map<String, Object> page(String stream) {
+            Map<String, Object> event = FakeNode.event(stream, 0);
+            event.put("commit_time", COMMITTED.toEpochMilli());
+            return Map.of("has_more", 0, "events", List.of(event));
         }
 
         private Map<String, Object> state() {
