@@ -111,18 +111,16 @@ func (s service) IsFailing() bool { return s.Stopped+s.Unwritable > 0 }
 func serviceOf(state client.Value) (s service) {
 	var needed []int // a node for each bucket that needs it
 	for _, b := range field(state, "buckets").Elems {
-		voters, available, working := votersOf(b)
-		quorum := voters/2 + 1
+		voters := votersOf(b)
 		switch {
-		case health.HasText(b, "state", "unavailable") || available < quorum: // its leader may not have resigned yet
+		// The leader may not have resigned yet.
+		case health.HasText(b, "state", "unavailable") || voters.reachable < voters.quorum:
 			s.Stopped++
 			continue
-		case !health.HasText(b, "state", "ok"):
+		case refusesAppends(textOf(b, "state")) || len(voters.storing) < voters.quorum:
 			s.Unwritable++
 		}
-		if len(working) <= quorum {
-			needed = append(needed, working...)
-		}
+		needed = append(needed, voters.needed()...)
 	}
 	stops := make(map[int]int)
 	for _, node := range needed {
@@ -136,19 +134,46 @@ func serviceOf(state client.Value) (s service) {
 	return s
 }
 
-// votersOf counts the replicas of a bucket that a majority is made of, and those of them that can be reached. It also
-// returns the nodes of those that have no fault.
-func votersOf(bucket client.Value) (voters, available int, working []int) {
+// refusesAppends reports whether a replica in some state stores no further events. The state of a bucket is that of its
+// leader, so a bucket may be "ok" although the disks of all its followers are full.
+func refusesAppends(state string) bool {
+	return slices.Contains([]string{"unavailable", "full", "read_only", "damaged"}, state)
+}
+
+// voters are the replicas of a bucket that a majority is made of.
+type voters struct {
+	quorum, reachable int
+	storing           []int // the nodes of those that store further events
+	faultless         []int // the nodes of those that have no fault at all
+}
+
+func votersOf(bucket client.Value) (v voters) {
+	all := 0
 	for _, r := range field(bucket, "replicas").Elems {
-		state := textOf(r, "state")
+		state, node := textOf(r, "state"), int(field(r, "node").Int)
 		if isSpare(client.ClusterReplica{State: state}) {
 			continue
 		}
-		voters++
-		available += oneIf(state != "unavailable")
+		all++
+		v.reachable += oneIf(state != "unavailable")
+		if !refusesAppends(state) {
+			v.storing = append(v.storing, node)
+		}
 		if state == "ok" {
-			working = append(working, int(field(r, "node").Int))
+			v.faultless = append(v.faultless, node)
 		}
 	}
-	return voters, available, working
+	v.quorum = all/2 + 1
+	return v
+}
+
+// needed returns the nodes whose failure can stop the bucket. A replica with a fault may be unable to stand in for one.
+func (v voters) needed() []int {
+	switch {
+	case len(v.storing) <= v.quorum:
+		return v.storing
+	case len(v.faultless) <= v.quorum:
+		return v.faultless
+	}
+	return nil
 }

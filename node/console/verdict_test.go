@@ -61,6 +61,12 @@ func TestVerdict_SaysWhatWorksAndWhatAFailureWouldStop(t *testing.T) {
 	f("partly down. Reads and appends fail in 1 of 2 buckets", "ok ok ok ok - -",
 		"unavailable - - unavailable unavailable unavailable")
 	f("partly down. Appends fail in 1 of 1 bucket. Reads still work", "full full")
+	for _, followers := range []string{"full full", "full unavailable", "read_only full"} {
+		f("partly down. Appends fail in 1 of 1 bucket. Reads still work", "ok ok "+followers)
+	}
+	f(serves+"can stop the store. It needs node 0, node 1.", "ok ok ok full")
+	f(serves+"can stop the store. It needs node 0, node 1.", "ok mending mending unavailable")
+	f(serves+"can stop the store. It needs node 0, node 1.", "disputed disputed disputed unavailable")
 }
 
 func TestCluster_CallsNoStoppedNodeCaughtUp(t *testing.T) {
