@@ -1,7 +1,6 @@
 package commands
 
 import (
-	"slices"
 	"strings"
 
 	"sierradb/core/event"
@@ -176,26 +175,13 @@ func wordsOf(f *event.Filter) (words []string) {
 			words = append(words, "OR")
 		}
 		if item.Names != nil {
-			words = append(words, "EVENTS", joinNames(item.Names))
+			words = append(words, "EVENTS", event.JoinNames(item.Names))
 		}
 		for _, tag := range item.Tags {
 			words = append(words, "TAG", tag)
 		}
 	}
 	return words
-}
-
-// joinNames is the reverse of [event.ParseNames]. Only the first name of a list can begin with a comma.
-func joinNames(names []string) string {
-	var list []string
-	for _, name := range names {
-		at := len(list)
-		if strings.HasPrefix(name, ",") {
-			at = 0
-		}
-		list = slices.Insert(list, at, strings.ReplaceAll(name, ",", ",,"))
-	}
-	return strings.Join(list, ",")
 }
 
 var errWildcard = Errorf(InvalidArg, "a * is no wildcard in PREFIX: leave it out")

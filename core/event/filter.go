@@ -242,3 +242,16 @@ func ParseNames(list string) ([]string, error) {
 	slices.Sort(names)
 	return slices.Compact(names), nil
 }
+
+// JoinNames is the reverse of [ParseNames]. Only the first name of a list can begin with a comma.
+func JoinNames(names []string) string {
+	var list []string
+	for _, name := range names {
+		at := len(list)
+		if strings.HasPrefix(name, ",") {
+			at = 0
+		}
+		list = slices.Insert(list, at, strings.ReplaceAll(name, ",", ",,"))
+	}
+	return strings.Join(list, ",")
+}

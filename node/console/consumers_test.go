@@ -67,7 +67,9 @@ func TestConsumers_AGroupThatIsBehindNamesItsEvent(t *testing.T) {
 		s.append(client.NewEvent{Stream: "order-1", Name: name})
 	}
 	v := s.as("app").visit()
-	for i, filter := range [][]any{{"EVENTS", "Paid"}, {"EVENTS", "Paid", "OR", "TAG", "gift"}} {
+	for i, filter := range [][]any{
+		{"EVENTS", "Paid"}, {"EVENTS", "Paid,Sent,a,,b"}, {"EVENTS", "Paid", "OR", "TAG", "gift"},
+	} {
 		s.do(append([]any{"EGROUP", "CREATE", i, "FROM", "0", "PREFIX", "order-"}, filter...)...)
 		g := groupOf(s.do("EGROUP", "STATE", i))
 		g.Behind, g.readAt = groupWaitMax, time.Now().Add(groupWaitMax)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"sierradb/client"
+	"sierradb/core/event"
 )
 
 // No command names the oldest event that a group has not finished. It is usually the first one behind the group's
@@ -84,7 +85,7 @@ func (g group) filterWords() (words []string) {
 		words = append(words, "PREFIX", g.Prefix)
 	}
 	if g.Events != nil {
-		words = append(append(words, "EVENTS"), g.Events...)
+		words = append(words, "EVENTS", event.JoinNames(g.Events))
 	}
 	return words
 }
