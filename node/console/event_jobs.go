@@ -11,7 +11,7 @@ import (
 // A job is an event in one group.
 type job struct {
 	client.JobState
-	Group    group // only its settings
+	Group    group // only its name and its pause
 	Remedies remedies
 	IsErased bool
 }
@@ -31,13 +31,12 @@ func (j *eventJobs) load(ctx context.Context, v *visit, e *client.Event) error {
 }
 
 func (j *eventJobs) ask(ctx context.Context, v *visit, e *client.Event) error {
-	reply, err := v.db.Do(ctx, "EGROUP", "LIST")
+	groups, err := v.db.Groups(ctx)
 	if err != nil {
 		return err
 	}
-	for _, item := range reply.Elems {
-		g := groupOf(item)
-		if !g.hasStream(e.Stream) {
+	for _, g := range groups {
+		if !maySelect(&g, e) { // asking each of 1,000 groups would take seconds
 			continue
 		}
 		if len(j.Rows) == rowsMax || v.spent() {
@@ -50,13 +49,24 @@ func (j *eventJobs) ask(ctx context.Context, v *visit, e *client.Event) error {
 		case err != nil:
 			return err
 		case state.State != "unselected":
-			j.Rows = append(j.Rows, job{state, g, remediesFor(ctx, v, g.Name), e.IsErased()})
+			shown := group{Name: g.Name, GroupState: client.GroupState{GroupPause: g.GroupPause}}
+			j.Rows = append(j.Rows, job{state, shown, remediesFor(ctx, v, g.Name), e.IsErased()})
 		}
 	}
 	return nil
 }
 
-func (g group) hasStream(id string) bool {
-	prefixes := g.Prefixes()
-	return prefixes == nil || slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(id, p) })
+// maySelect reports whether the filter of a group matches an event. Of an erased event, only the stream is known.
+func maySelect(g *client.Group, e *client.Event) bool {
+	q := g.Query
+	if len(q.Prefixes)+len(q.Items) == 0 {
+		q = client.Query{Prefixes: []string{g.Prefix}, Items: []client.QueryItem{{Names: g.Events}}}
+	}
+	hasStream := func(prefix string) bool { return strings.HasPrefix(e.Stream, prefix) }
+	isMissing := func(tag string) bool { return !slices.Contains(e.Tags, tag) }
+	matches := func(item client.QueryItem) bool {
+		return (len(item.Names) == 0 || slices.Contains(item.Names, e.Name)) && !slices.ContainsFunc(item.Tags, isMissing)
+	}
+	return (len(q.Prefixes) == 0 || slices.ContainsFunc(q.Prefixes, hasStream)) &&
+		(len(q.Items) == 0 || e.IsErased() || slices.ContainsFunc(q.Items, matches))
 }

@@ -125,6 +125,28 @@ func TestEvent_ShowsItsStateInEachGroup(t *testing.T) {
 	s.as("mailer").get("/event?stream=order-1&version=0", 200, "name=done", "!name=parked", "!no such customer")
 }
 
+func TestEvent_AsksOnlyTheGroupsThatSelectIt(t *testing.T) {
+	s := newSite(t, "")
+	selecting := [][]any{
+		{}, {"EVENTS", "Paid,Placed"}, {"TAG", "gift"}, {"PREFIX", "cart-", "PREFIX", "order-"},
+		{"EVENTS", "Paid", "OR", "EVENTS", "Placed", "TAG", "gift"},
+	}
+	others := [][]any{
+		{"EVENTS", "Paid,Sent"}, {"TAG", "gift", "TAG", "late"}, {"PREFIX", "cart-", "PREFIX", "user-"},
+		{"PREFIX", "cart-", "TAG", "gift"}, {"EVENTS", "Paid", "OR", "EVENTS", "Placed", "TAG", "late"},
+	}
+	for i, filter := range slices.Concat(selecting, others) {
+		s.do(append([]any{"EGROUP", "CREATE", i, "FROM", "0"}, filter...)...)
+	}
+	id := s.append(client.NewEvent{Stream: "order-1", Name: "Placed", Tags: []string{"gift"}})
+	if got := found(s.get("/event?id="+id, 200), `group\?name=(\d+)"><bdi`); strings.Join(got, "") != "01234" {
+		t.Errorf("the page lists the groups %v", got)
+	}
+	defer func(was time.Duration) { turnTime = was }(turnTime)
+	turnTime = 0
+	s.get("/event?id="+id, 200, fmt.Sprintf("leaves out %d groups", len(selecting)))
+}
+
 func TestEvent_CanBeDownloaded(t *testing.T) {
 	s := newSite(t, "app # read=order-*")
 	e := client.NewEvent{Stream: "a", Name: "E", Payload: bytes.Repeat([]byte("<p>\xff"), 1<<18), Metadata: []byte(`{}`)}
