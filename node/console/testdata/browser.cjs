@@ -114,11 +114,13 @@ async function causesAndEffects(page) {
 // groups parks events for each cause, and then with hostile names and reasons.
 async function groups(page, db, append) {
   const send = (...words) => db.sendCommand(words.map((word) => (Buffer.isBuffer(word) ? word : String(word))));
+  // Most of these groups park several events of one stream.
+  const create = (group, ...more) => send('EGROUP', 'CREATE', group, 'FROM', 0, 'ONPARK', 'OVERTAKE', ...more);
   const take = async (group, consumer, from = db) =>
     (await from.sendCommand(['EGREAD', group, consumer, 'COUNT', '1', 'BLOCK', '60000'])).events[0].receipt;
   const park = async (group, ...more) => send('EGFAIL', group, await take(group, 'worker'), 'PARK', ...more);
   const short = (name) => name.slice(0, 64); // as the name of a group or of a consumer
-  await send('EGROUP', 'CREATE', 'billing', 'FROM', 0, 'PREFIX', 'order-', 'EVENTS', 'OrderPlaced', 'TRIES', 1, 'TIMEOUT', 1);
+  await create('billing', 'PREFIX', 'order-', 'EVENTS', 'OrderPlaced', 'TRIES', 1, 'TIMEOUT', 1);
   await take('billing', 'silent');
   await page.goto('group?name=billing');
   await sees(page, 'Its lease expired');
@@ -136,9 +138,9 @@ async function groups(page, db, append) {
   await sees(page, 'no such customer');
   await look(page, 'group', true);
 
-  for (const name of hostile) await send('EGROUP', 'CREATE', short(name), 'FROM', 0, 'PREFIX', 'prices', 'TIMEOUT', 3_600_000);
+  for (const name of hostile) await create(short(name), 'PREFIX', 'prices', 'TIMEOUT', 3_600_000);
   const all = 'W'.repeat(128);
-  await send('EGROUP', 'CREATE', all, 'FROM', 0, 'TIMEOUT', 3_600_000);
+  await create(all, 'TIMEOUT', 3_600_000);
   for (const name of hostile) await take(all, short(name));
   const reasons = [...hostile, 'W'.repeat(2000), Buffer.from('a\xff\x00b', 'latin1')];
   for (const reason of reasons) await park(all, 'REASON', reason);
@@ -158,7 +160,7 @@ async function groups(page, db, append) {
     await isInert(page);
   }
   await look(page, 'group-hostile', true);
-  await send('EGROUP', 'CREATE', 'stuck', 'FROM', 0, 'TAG', hostile[1], 'OR', 'EVENTS', 'Stuck', 'TIMEOUT', 3_600_000);
+  await create('stuck', 'TAG', hostile[1], 'OR', 'EVENTS', 'Stuck', 'TIMEOUT', 3_600_000);
   await page.goto('group?name=stuck');
   await sees(page, 'No consumer is connected');
   for (const [n, reason] of reasons.entries()) {

@@ -7,14 +7,17 @@ const events = require('node:events');
 const fs = require('node:fs');
 const http = require('node:http');
 const net = require('node:net');
+const path = require('node:path');
 const axe = require('axe-core');
 const { chromium } = require('playwright-core');
 const { createClient } = require('redis');
 
 const PATIENCE = Number(process.env.PATIENCE_MS ?? 120_000); // of each wait, for a busy machine
 const route = process.env.ROUTE ?? 'direct';
+// The pages look the same on all routes, so one route is enough for the slow checks of that, and for the screenshots.
+const checksLooks = route === 'direct';
 const dir = fs.mkdtempSync('cluster-');
-const password = `${randomUUID()}:%41@é`; // with signs that addresses treat specially
+const password = `${randomUUID()}:%41@é/ #?+\\=`; // with signs that addresses treat specially
 const started = [];
 const faults = [];
 let browser;
@@ -104,7 +107,8 @@ async function startCluster(count, settings = '') {
     const flags = `--config ${home}/config.toml --dir ${home}/${i} --node-index ${i} --node-count ${count}
       --users ${dir}/users --secret-file ${dir}/secret --client-address ${addresses[i]}
       --cluster-address ${addresses[count + i]}`;
-    const node = spawn('./sierradb', flags.split(/\s+/), { stdio: [0, 1, fs.openSync(`node${i}.log`, 'w')] });
+    const log = fs.openSync(`${path.parse(process.argv[1]).name}-${route}-node${i}.log`, 'w');
+    const node = spawn('./sierradb', flags.split(/\s+/), { stdio: [0, 1, log] });
     return Object.assign(node, { address: addresses[i] });
   });
   started.push(...nodes);
@@ -146,6 +150,7 @@ async function openPage(node, username, options) {
 // look checks a page as it is on a desk by day and on a phone by night.
 async function look(page, name, fullPage = false) {
   await page.waitForLoadState();
+  if (!checksLooks) return;
   await page.evaluate(axe.source);
   for (const [colorScheme, width] of [['dark', 320], ['light', 1280]]) {
     await page.emulateMedia({ colorScheme, reducedMotion: 'reduce' });
@@ -182,6 +187,6 @@ function run(main) {
 }
 
 module.exports = {
-  click, connect, hostile, isInert, listen, loads, look, openPage, password, paste, press, run, sees, startCluster,
-  state, status, submitLogin, writeUsers,
+  checksLooks, click, connect, hostile, isInert, listen, loads, look, openPage, password, paste, press, run, sees,
+  startCluster, state, status, submitLogin, writeUsers,
 };

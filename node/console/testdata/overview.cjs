@@ -2,7 +2,7 @@
 const assert = require('node:assert/strict');
 const { setTimeout: pause } = require('node:timers/promises');
 const {
-  click, connect, hostile, isInert, look, openPage, paste, run, sees, startCluster, state, status,
+  checksLooks, click, connect, hostile, isInert, look, openPage, paste, run, sees, startCluster, state, status,
 } = require('./harness.cjs');
 
 const rowOf = (page, text) => page.locator('tbody tr', { hasText: text });
@@ -145,6 +145,13 @@ async function busy(page) {
   await look(page, 'overview-busy', true);
 }
 
+// picture waits until the charts are full, and takes the screenshot for docs/images.
+async function picture(page) {
+  await page.locator('#appends text', { hasText: /−(6[1-9]|[7-9]\d|1\d\d) s|min/ }).waitFor();
+  await look(page, 'overview', true);
+  await page.screenshot({ path: 'overview.png', fullPage: true });
+}
+
 async function park(db, group, reason) {
   const { events: [{ receipt }] } = await db.sendCommand(['EGREAD', group, 'worker', 'COUNT', '1', 'BLOCK', '60000']);
   await db.sendCommand(['EGFAIL', group, receipt, 'PARK', 'REASON', reason]);
@@ -254,10 +261,8 @@ async function main() {
   await busy(page);
   await sameAtAllNodes(nodes, lacking);
   await asTenant(nodes[3], 'tenant');
-  await page.locator('#appends text', { hasText: /−(6[1-9]|[7-9]\d|1\d\d) s|min/ }).waitFor(); // the charts are full
   await agree(page, nodes[0], /^healthy$/);
-  await look(page, 'overview', true);
-  await page.screenshot({ path: 'overview.png', fullPage: true }); // for docs/images
+  if (checksLooks) await picture(page);
   await replay(nodes[0], db);
   await Promise.all([applications[0](), applications[1](), applications[3]()]);
   await broken(page, nodes);
