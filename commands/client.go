@@ -19,6 +19,7 @@ var Client = Module{
 			"KILL [ID <id>] [ADDR <address>] [USER <username>] [SKIPME YES] | GETNAME | " +
 			"SETNAME <name> | SETINFO LIB-NAME <name> | SETINFO LIB-VER <version> " +
 			"| COMMIT-TIMES ON|OFF | KEEP-SUBSCRIPTIONS ON|OFF | ROUTED <node> " +
+			"| REPORT OK|INCOMPLETE|WRONGPOS|INCONSISTENT | REPORT STUCK <event_id> <error> | REPORTED <name> " +
 			"| NO-EVICT ON|OFF | NO-TOUCH ON|OFF | REPLY ON",
 		Summary: "Name the connection, or list and close connections.",
 		Group:   "connection",
@@ -52,15 +53,23 @@ var Client = Module{
 				"through the node with the given index. ESVER, ESCAN, and EREAD from a version without BLOCK, then fail with " +
 				"TOONEW unless all later appends through that node will come after the events of the reply. The command " +
 				"returns the id of this node, and needs no login, so that a client can check the id before it sends a password.",
+			"REPORT tells all nodes why the [reader](../operating/monitoring.md#stuck-readers) with the user and the name " +
+				"of this connection fails, or with OK that it goes on. The read models of SierraDB's clients send it. STUCK " +
+				"names the event and the error, which must have no data of events, and is cut to 512 bytes. The other codes " +
+				"say that the reader has stopped. Until the next report, the nodes remember STUCK for a minute, and the others " +
+				"for an hour. They keep the last 100 failures of each user, in memory only.",
+			"REPORTED returns the failure that the reader with the given name, and with the user of this connection, has " +
+				"reported.",
 			"NO-EVICT is accepted for Redis libraries, and has no effect.",
 			"NO-TOUCH is accepted for Redis libraries, and has no effect.",
 			"REPLY ON has no effect, since every command gets a reply.",
 		},
 		Returns: "ID: a number. INFO, LIST and CONSUMERS: text. KILL with ID, ADDR or USER: how many were closed. GETNAME: " +
-			"the name, or null. ROUTED: the node's id. All others: OK. docs/reference/commands.md has the fields.",
+			"the name, or null. ROUTED: the node's id. REPORTED: a map, or null. All others: OK. " +
+			"docs/reference/commands.md has the fields.",
 		Examples: []string{"CLIENT SETNAME projector", "CLIENT GETNAME", "CLIENT LIST", "CLIENT KILL USER app"},
 		Errors:   []Code{Syntax, InvalidArg, Err},
-		History:  []Change{{"0.12.0", "Added COMMIT-TIMES and ROUTED."}},
+		History:  []Change{{"0.12.0", "Added COMMIT-TIMES, ROUTED, REPORT and REPORTED."}},
 	},
 	New: func() Command { return new(client) },
 }
@@ -71,7 +80,8 @@ type client struct {
 	value string
 	node  uint32 // of ROUTED
 
-	req       event.Query // of LIST, CONSUMERS and KILL
+	req       event.Query // of LIST, CONSUMERS, KILL, REPORT and REPORTED
+	failure   status.Failure
 	listed    listFilter
 	kill      status.ClientFilter
 	byAddress bool // KILL has nothing but an address
@@ -80,7 +90,7 @@ type client struct {
 var (
 	clientSubs = Keywords{
 		"ID", "INFO", "LIST", "CONSUMERS", "KILL", "GETNAME", "SETNAME", "SETINFO", "COMMIT-TIMES", "KEEP-SUBSCRIPTIONS",
-		"ROUTED", "NO-EVICT", "NO-TOUCH", "REPLY",
+		"ROUTED", "REPORT", "REPORTED", "NO-EVICT", "NO-TOUCH", "REPLY",
 	}
 	clientKeys = Keywords{"LIB-NAME", "LIB-VER"}
 	onOff      = Keywords{"ON", "OFF"}
@@ -103,6 +113,10 @@ func (c *client) Parse(a *Args) error {
 		c.value = a.Choice("switch", onOff)
 	case "ROUTED":
 		c.node = uint32(a.number("node", placement.NodesMax-1))
+	case "REPORT":
+		c.failure = parseReport(a)
+	case "REPORTED":
+		c.failure.Name = strings.Clone(a.clientWord("name"))
 	case "REPLY":
 		a.Choice("mode", onOnly)
 	}
@@ -164,6 +178,9 @@ func (c *client) Run(call *Call) {
 		c.req.Status = &status.ClientsRequest{Kill: &c.kill}
 		c.kill.NotID = conn.ID
 		call.Query(&c.req)
+		return
+	case "REPORT", "REPORTED":
+		c.useFailures(call)
 		return
 	case "GETNAME":
 		if conn.Name == "" {

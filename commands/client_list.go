@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
+	"sierradb/core/event"
 	"sierradb/core/status"
 )
 
@@ -78,6 +79,15 @@ func (c *client) parseKill(a *Args) {
 }
 
 func (c *client) Done(call *Call) {
+	if c.req.Kind == event.UseFailures {
+		c.replyFailures(call)
+	} else {
+		c.replyClients(call)
+	}
+	*c = client{}
+}
+
+func (c *client) replyClients(call *Call) {
 	answer := status.ClientsOf(&c.req)
 	switch clients := answer.Clients; {
 	case call.Failed(c.req.Err):
@@ -106,7 +116,6 @@ func (c *client) Done(call *Call) {
 	default:
 		call.OK()
 	}
-	*c = client{}
 }
 
 // appendClient appends the fields of a connection, which are named as in Redis.

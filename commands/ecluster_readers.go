@@ -1,8 +1,6 @@
 package commands
 
 import (
-	"github.com/google/uuid"
-
 	"sierradb/core/actor"
 	"sierradb/core/status"
 )
@@ -30,13 +28,15 @@ func replyReaders(call *Call, all *status.Readers) {
 }
 
 func replyReader(call *Call, r *status.Reader) {
-	call.Map(8)
+	call.Map(9)
 	call.Simple("user")
 	call.BulkString(r.User)
 	call.Simple("name")
 	call.textOrNull(r.Name)
 	call.Simple("state")
 	switch {
+	case r.Failure != nil:
+		call.Simple("failed")
 	case r.Reconnects:
 		call.Simple("reconnecting")
 	case r.IsStuck():
@@ -56,10 +56,12 @@ func replyReader(call *Call, r *status.Reader) {
 	call.Simple("stalled_ms")
 	call.Int(int64(r.Stalled / actor.Millisecond))
 	call.Simple("event_id")
-	if r.Oldest == uuid.Nil {
+	call.uuidOrNull(r.Oldest)
+	call.Simple("failure")
+	if r.Failure == nil {
 		call.Null()
 	} else {
-		call.UUID(r.Oldest)
+		replyFailure(call, r.Failure)
 	}
 }
 
@@ -68,10 +70,13 @@ func readersSize(all *status.Readers) (n int) {
 	if all == nil {
 		return 0
 	}
-	const readerFields, nodeField, gapFields = 256, 8, 48
+	const readerFields, nodeField, gapFields = 288, 8, 48
 	for i := range all.List {
 		r := &all.List[i]
 		n += readerFields + len(r.User) + len(r.Name) + nodeField*len(r.Nodes)
+		if r.Failure != nil {
+			n += failureSize
+		}
 	}
 	return n + gapFields*(len(all.Gaps)+1)
 }

@@ -348,15 +348,22 @@ groups:
             Find the reader on the console's page Consumers, or with CLIENT CONSUMERS. Read the log of its program,
             and restart that. See "Stuck readers" in docs/operating/monitoring.md.
 
-      # The range bridges the pauses of a program that is restarted again and again.
+      # The range bridges the pauses of a program that is restarted again and again. Only a read model reports a code.
       - alert: SierraConsumerStuck
-        expr: max by (job, user, name) (max_over_time(sierradb_reader_stalled_seconds[5m])) > 300
+        expr: >-
+          max by (job, user, name, code) (max_over_time(sierradb_reader_failed_seconds[5m])) > 300
+          or on (job, user, name)
+          max by (job, user, name) (max_over_time(sierradb_reader_stalled_seconds[5m])) > 300
         labels: {severity: ticket}
         annotations:
-          summary: "The reader {{ $labels.name }} of {{ $labels.user }} gets events, and does not get past them"
+          summary: >-
+            The reader {{ $labels.name }} of {{ $labels.user }}
+            {{ with $labels.code }}fails with {{ . }}{{ else }}gets events, and does not get past them{{ end }}
           description: >-
-            Run sierradb status as an admin, which names the first event that the reader lacks. Look for that event in
-            the reader's log, and fix its handler. See "Stuck readers" in docs/operating/monitoring.md.
+            Run sierradb status as an admin, or open the console. For a read model, both name the event, the error and
+            the remedy, which for STUCK is to correct the model. For another reader, they name the first event that it
+            lacks: look for that in the reader's log, and fix its handler.
+            See "Stuck readers" in docs/operating/monitoring.md.
 
       # A node that is cut off hears nothing of the archive, so all have to say so.
       - alert: SierraBackupFailing

@@ -539,6 +539,25 @@ tests:
             exp_annotations: {summary: "The reader sales of app gets events, and does not get past them"}
       - {alertname: SierraConsumerStuck, eval_time: 12m, exp_alerts: []}
 
+  - name: one read model is stuck, one has stopped, and one fails for a moment
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_reader_stalled_seconds{job="sierradb",instance="a",user="app",name="sales"}', values: 0+60x9}
+      - series: 'sierradb_reader_failed_seconds{job="sierradb",instance="a",user="app",name="sales",code="STUCK"}'
+        values: 0+60x9
+      - series: 'sierradb_reader_failed_seconds{job="sierradb",instance="b",user="app",name="stock",code="WRONGPOS"}'
+        values: 0+60x9
+      - series: 'sierradb_reader_failed_seconds{job="sierradb",instance="b",user="app",name="mail",code="STUCK"}'
+        values: _x5 1 stale
+    alert_rule_test:
+      - alertname: SierraConsumerStuck
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb, user: app, name: sales, code: STUCK}
+            exp_annotations: {summary: "The reader sales of app fails with STUCK"}
+          - exp_labels: {severity: ticket, job: sierradb, user: app, name: stock, code: WRONGPOS}
+            exp_annotations: {summary: "The reader stock of app fails with WRONGPOS"}
+
   - name: one group is stuck and has parked an event, and one catches up
     interval: 1m
     input_series:

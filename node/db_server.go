@@ -161,6 +161,15 @@ func (db *DB) Consumers(ctx context.Context) (connected, reconnecting []status.C
 	return connected, list.Reconnecting, nil
 }
 
+// Failures returns what the read models of the cluster that fail have reported.
+func (db *DB) Failures(ctx context.Context) ([]status.Failure, error) {
+	request := new(status.FailuresRequest)
+	if err := db.ask(ctx, &event.Query{Selection: event.Selection{Kind: event.UseFailures}, Status: request}); err != nil {
+		return nil, err
+	}
+	return request.Found, nil
+}
+
 // Groups says how far each group is, but for those of which that can't be found out before ctx ends. A node without a
 // replica of bucket 0 may know of none.
 func (db *DB) Groups(ctx context.Context) (reports []event.GroupReport) {

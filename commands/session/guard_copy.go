@@ -61,6 +61,8 @@ func copyStatus(to, from event.StatusRequest) event.StatusRequest {
 		return copyInto(to, from)
 	case *status.ClientsRequest:
 		return copyInto(to, from)
+	case *status.FailuresRequest:
+		return copyInto(to, from)
 	case *status.ChangeRequest:
 		return copyInto(to, from)
 	}

@@ -101,6 +101,8 @@ func hasFittingStatus(q *event.Query) bool {
 	switch request := q.Status.(type) {
 	case *status.Survey:
 		return request != nil && request.Fits(q.Kind)
+	case *status.FailuresRequest:
+		return request != nil && request.Fits(q.Kind)
 	case *status.ClientsRequest:
 		return request != nil && request.Fits(q.Kind)
 	case *status.ChangeRequest:

@@ -51,6 +51,7 @@ var queryKinds = [...]queryKind{
 	event.SurveyCluster: {refusal: noRefusal, buckets: everyBucket, aboutNode: true},
 	event.ListClients:   {refusal: clientsRefusal, buckets: everyBucket, aboutNode: true},
 	event.KillClients:   {refusal: clientsRefusal, buckets: everyBucket, writes: always, aboutNode: true},
+	event.UseFailures:   {refusal: failuresRefusal, buckets: everyBucket, aboutNode: true},
 	event.ChangeCluster: {refusal: clusterRefusal, buckets: everyBucket, writes: always, aboutNode: true},
 	event.AcceptLoss:    {refusal: clusterRefusal, buckets: partitionBucket, writes: always},
 	event.AskDeletions:  {refusal: allStreamsRefusal, buckets: partitionBucket, nodeOnly: true},

@@ -9,6 +9,7 @@ import (
 	"sierradb/commands/internal/link"
 	"sierradb/core/access"
 	"sierradb/core/event"
+	"sierradb/core/status"
 )
 
 // Rights are checked twice: that of the Spec before a command is parsed, and the streams of its request before the
@@ -122,6 +123,14 @@ func pullRefusal(u *access.User, q *event.Query) *commands.Error {
 
 func clientsRefusal(u *access.User, _ *event.Query) *commands.Error {
 	return adminRefusal(u, "list or close connections")
+}
+
+// failuresRefusal lets a user report and see the failures of its own read models, whose events it may read.
+func failuresRefusal(u *access.User, q *event.Query) *commands.Error {
+	if status.FailuresOf(q).Failure.User == u.Name {
+		return nil
+	}
+	return adminRefusal(u, "see or report the failures of other users")
 }
 
 func clusterRefusal(u *access.User, _ *event.Query) *commands.Error {

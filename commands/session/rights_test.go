@@ -249,6 +249,8 @@ func TestRights_RequestsOfModules(t *testing.T) {
 	f(group(event.DropGroup, "orders"), "-NOPERM user app may not drop a group")
 	f(&event.Query{Selection: event.Selection{Kind: event.ListClients}, Status: new(status.ClientsRequest)},
 		"-NOPERM user app may not list or close")
+	f(&event.Query{Selection: event.Selection{Kind: event.UseFailures}, Status: new(status.FailuresRequest)},
+		"-NOPERM user app may not see or report the failures of other users")
 	f(&event.Query{Selection: event.Selection{Kind: event.AcceptLoss}, Status: new(status.Survey)},
 		"-NOPERM user app may not change the cluster")
 

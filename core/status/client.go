@@ -49,9 +49,10 @@ type Client struct {
 }
 
 // HasOwnName reports whether the program has named the connection, rather than a tool or a library's default.
-func (c *Client) HasOwnName() bool { return isOwnName(c.Name) }
+func (c *Client) HasOwnName() bool { return IsOwnName(c.Name) }
 
-func isOwnName(name string) bool { return name != "" && !strings.HasPrefix(name, "sierradb-") }
+// IsOwnName is [Client.HasOwnName] for a name.
+func IsOwnName(name string) bool { return name != "" && !strings.HasPrefix(name, "sierradb-") }
 
 // IsProbe reports whether the name of the connection says that it need not confirm what it reads.
 func (c *Client) IsProbe() bool { return strings.HasSuffix(c.Name, ":probe") }

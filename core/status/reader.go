@@ -18,12 +18,13 @@ type Reader struct {
 	Stalled     actor.Instant
 	Reconnects  bool      // it keeps coming back to the same position
 	Oldest      uuid.UUID // see [Progress]; it is that of the connection which has stalled longest
+	Failure     *Failure  // that it has reported, or nil. With one, it may have no Nodes
 }
 
 // IsStuck reports whether the reader has events, and does not get past them. A client without a name of its own may
 // just have read one page, so it never counts as stuck.
 func (r *Reader) IsStuck() bool {
-	return isOwnName(r.Name) && (r.Reconnects || r.Stalled >= StuckAfter)
+	return IsOwnName(r.Name) && (r.Failure != nil || r.Reconnects || r.Stalled >= StuckAfter)
 }
 
 // Readers are the readers of a cluster, as far as its nodes have named them.

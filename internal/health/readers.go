@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -14,12 +15,21 @@ type Reader struct {
 	User, Name          string
 	IsStuck, Reconnects bool
 	Nodes               string // such as "nodes 0, 3"
-	At                  []int  // the same nodes
+	At                  []int  // the same nodes; none for a reader that is known only by its failure
 	Connections         int
 	Lag                 uint64
 	Stalled             time.Duration
-	EventID             string // of the first event that it has not confirmed, or ""
+	EventID             string // of the event of its failure, or else of the first that it has not confirmed, or ""
+	Failure             Failure
 }
+
+// A Failure is what a read model has reported. Its code is "" if there is none.
+type Failure struct {
+	Code, Error, Advice string
+}
+
+// HasStopped reports whether the read model has stopped for good.
+func (f Failure) HasStopped() bool { return f.Code != "" && f.Code != string(status.Stuck) }
 
 // ReadersIn returns the readers of a reply to ECLUSTER READERS, the worst first.
 func ReadersIn(reply resp3.Value) (readers []Reader) {
@@ -28,9 +38,12 @@ func ReadersIn(reply resp3.Value) (readers []Reader) {
 		for _, node := range ListIn(item, "nodes") {
 			nodes = append(nodes, int(node.Int))
 		}
+		failure, _ := item.Get("failure")
 		readers = append(readers, Reader{
-			User: TextIn(item, "user"), Name: TextIn(item, "name"), EventID: TextIn(item, "event_id"),
-			Nodes: nodeList(nodes), At: nodes,
+			User: TextIn(item, "user"), Name: TextIn(item, "name"),
+			EventID: cmp.Or(TextIn(failure, "event_id"), TextIn(item, "event_id")),
+			Failure: Failure{TextIn(failure, "code"), TextIn(failure, "error"), TextIn(failure, "advice")},
+			Nodes:   nodeList(nodes), At: nodes,
 			IsStuck: !HasText(item, "state", "ok"), Reconnects: HasText(item, "state", "reconnecting"),
 			Connections: int(NumberIn(item, "connections")), Lag: uint64(NumberIn(item, "lag")),
 			Stalled: time.Duration(NumberIn(item, "stalled_ms")) * time.Millisecond,

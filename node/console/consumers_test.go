@@ -61,6 +61,29 @@ func TestConsumers_WorstFirstWithTheirEvents(t *testing.T) {
 	}
 }
 
+func TestConsumers_AReadModelThatFailsHasItsCauseAndRemedy(t *testing.T) {
+	s := newSite(t, "blind # admin=yes")
+	s.append(client.NewEvent{Stream: "order-1", Name: "Placed"})
+	poison := s.append(client.NewEvent{Stream: "order-1", Name: "Poison"})
+	db, err := client.New(client.Options{Addr: "local:0", Dial: s.dial, User: "admin", Password: "secret", Name: "sales"})
+	check(t, err)
+	defer db.Close()
+	report := func(words ...any) {
+		_, err := db.Do(t.Context(), append([]any{"CLIENT", "REPORT"}, words...)...)
+		check(t, err)
+	}
+	report("STUCK", poison, "KeyError at <stdin>:41")
+	for _, path := range []string{"/", "/consumers"} {
+		s.get(path, 200, "It fails on the transaction", "version=1", "KeyError at &lt;stdin&gt;:41", "call its skip",
+			"!own log")
+	}
+	s.as("blind").get("/consumers", 200, "event?id="+poison, "KeyError", "!Poison", "!order-1")
+	report("INCOMPLETE")
+	s.get("/consumers", 200, "stopped with <code>INCOMPLETE", "allow deleted events", "!KeyError")
+	report("OK")
+	s.get("/consumers", 200, "!sales")
+}
+
 func TestConsumers_AGroupThatIsBehindNamesItsEvent(t *testing.T) {
 	s := newSite(t, "app # read=order-*")
 	for _, name := range []string{"Placed", "Paid", "Paid"} {

@@ -53,6 +53,7 @@ func (sc *stateCollector) Collect(out chan<- prometheus.Metric) {
 	connected, reconnecting := seenBy(sc.user, behind.connected), seenBy(sc.user, behind.reconnecting)
 	s.consumers(connected, reconnecting)
 	s.readers(slices.Concat(connected, reconnecting))
+	s.failures(behind.failures, sc.user)
 	s.groups(behind.groups, sc.user)
 	if n, ok := sc.node().(meteredNode); ok {
 		s.users(n.Usage(), sc.user)

@@ -2,6 +2,7 @@ package web
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"slices"
 
@@ -62,5 +63,21 @@ func (s scrape) readers(consumers []status.Client) {
 			float64(r.behind))
 		s.gaugeWith(labels, r.labels[:], "reader_stalled_seconds",
 			"How long a consumer with a name has confirmed none of the events that it was sent.", seconds(r.stalled))
+	}
+}
+
+// A failureNode knows what read models have reported.
+type failureNode interface {
+	Failures(ctx context.Context) ([]status.Failure, error)
+}
+
+// failures reports those that have lasted longest. Events and errors are no labels, since their values have no limit.
+func (s scrape) failures(all []status.Failure, viewer *access.User) {
+	seen := slices.DeleteFunc(slices.Clone(all), func(f status.Failure) bool { return !viewer.SeesUser(f.User) })
+	slices.SortStableFunc(seen, func(a, b status.Failure) int { return cmp.Compare(b.Lasted, a.Lasted) })
+	for _, f := range seen[:min(len(seen), readersMax)] {
+		s.gaugeWith([]string{"user", "name", "code"}, []string{f.User, f.Name, string(f.Code)}, "reader_failed_seconds",
+			"How long a read model has failed with an error code, by its own report. Each node has all read models.",
+			seconds(f.Lasted))
 	}
 }

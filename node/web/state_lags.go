@@ -10,6 +10,7 @@ import (
 // lags say how far consumers and groups are behind. The value is read-only.
 type lags struct {
 	connected, reconnecting []status.Client
+	failures                []status.Failure
 	groups                  []event.GroupReport
 }
 
@@ -26,6 +27,11 @@ func (sc *stateCollector) askLags(ctx context.Context, c *status.Cluster) (_ *la
 	now := new(lags)
 	if now.connected, now.reconnecting, err = sc.node().Consumers(ctx); err != nil {
 		return nil, err
+	}
+	if n, ok := sc.node().(failureNode); ok {
+		if now.failures, err = n.Failures(ctx); err != nil {
+			return nil, err
+		}
 	}
 	if n, ok := sc.node().(groupNode); ok && c.Nodes[c.Node].Buckets[0].Leader == c.Node && !isLate {
 		ctx, cancel := context.WithTimeout(ctx, askMax/2)

@@ -16,13 +16,17 @@ func (busyTenant) Consumers(context.Context) (connected, reconnecting []status.C
 	return []status.Client{{User: "zenith", Name: "billing"}}, []status.Client{{User: "zenith", Name: "mail"}}, nil
 }
 
+func (busyTenant) Failures(context.Context) ([]status.Failure, error) {
+	return []status.Failure{{User: "zenith", Name: "mail", Code: status.Stuck}}, nil
+}
+
 func (busyTenant) Usage() []load.Usage { return []load.Usage{{User: "zenith"}} }
 
 func TestMetrics_WhoSeesOtherUsers(t *testing.T) {
 	s := newSite(t, "zenith # read=z*\nacme # read=a* write=a*\nwriter # write=*\neraser # delete=*\n"+
 		"monitor #\nanalyst # read=*\nroot # write=a admin=yes\n")
 	s.Open(busyTenant{s.db})
-	const all = 2 + 2*2 + 9 // of its consumers, its two readers, and its usage
+	const all = 2 + 2*2 + 1 + 9 // of its consumers, its two readers, its failure, and its usage
 	for viewer, want := range map[string]int{
 		"zenith": all, "monitor": all, "analyst": all, "root": all, "acme": 0, "writer": 0, "eraser": 0,
 	} {

@@ -35,7 +35,7 @@ var metricTopics = []struct{ title, pattern, note string }{
 	{"Users", `user_`, "A user's work is roughly the number of events that it appends and reads. " +
 		"[Limit a user](../operating/security.md#limit-a-user) explains it, and the limits ~rate=~ and ~connections=~."},
 	{"Readers", `consumer|reader_`,
-		"A consumer is a connection that follows events, as that of a read model does. The two metrics with the label " +
+		"A consumer is a connection that follows events, as that of a read model does. The metrics with the label " +
 			"~name~ exist only for [readers with a client name](../operating/monitoring.md#stuck-readers), and only for " +
 			"the 100 of each node that are in the worst state."},
 	{"Consumer groups", `group_`, "Only the node that leads bucket 0 reports these metrics, for the whole store."},

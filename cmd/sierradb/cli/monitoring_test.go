@@ -35,6 +35,10 @@ func (busyNode) Consumers(context.Context) (connected, reconnecting []status.Cli
 	return []status.Client{{User: "app", Name: "sales"}}, nil, nil
 }
 
+func (busyNode) Failures(context.Context) ([]status.Failure, error) {
+	return []status.Failure{{User: "app", Name: "sales", Code: status.Stuck}}, nil
+}
+
 func (busyNode) Usage() []node.UserUsage { return []node.UserUsage{{User: "app"}} }
 
 func (busyNode) Groups(context.Context) []event.GroupReport {

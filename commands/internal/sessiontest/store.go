@@ -266,6 +266,10 @@ func (f *Store) answer(q *event.Query, fail error) {
 		}, func(c status.Client) bool {
 			return request.Kill != nil && !request.Kill.Matches(&c)
 		})
+	case event.UseFailures:
+		if request := status.FailuresOf(q); request.Failure.Name == "sales" {
+			request.Found = []status.Failure{{Code: status.Inconsistent}}
+		}
 	case event.SurveyCluster, event.AcceptLoss:
 		survey := status.SurveyOf(q)
 		for b := range f.Buckets {

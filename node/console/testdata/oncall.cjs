@@ -99,6 +99,23 @@ async function stuckModel(page, node, db) {
   await db.sendCommand(['EGROUP', 'DROP', 'receipts']);
 }
 
+// reportedFailure lets the model say why it is stuck, at another node than that of the console.
+async function reportedFailure(page, otherNode, db) {
+  const { events: [poison] } = await db.sendCommand(['ESCAN', 'sale-{9}-3', '-', '+']);
+  const model = await connect(otherNode, 'sales');
+  await model.sendCommand(['CLIENT', 'REPORT', 'STUCK', poison.event_id, 'ValueError at sales.py:41']);
+  await page.goto('./');
+  const row = rowOf(page, /sales.*stuck.*fails on.*sale-\{9\}-3.*ValueError at sales.py:41.*Correct the read model/s);
+  await row.waitFor();
+  await look(page, 'overview-reported', true);
+  await model.sendCommand(['CLIENT', 'REPORT', 'WRONGPOS']);
+  const stopped = rowOf(page, /sales.*stopped.*WRONGPOS.*rebuild/s);
+  await stopped.waitFor();
+  await model.sendCommand(['CLIENT', 'REPORT', 'OK']);
+  await stopped.waitFor({ state: 'detached' });
+  model.destroy();
+}
+
 async function pausedGroup(page, node, db) {
   await db.sendCommand(['EGROUP', 'CREATE', 'mail', 'FROM', '0', 'PREFIX', 'order-']);
   await db.sendCommand(['EGROUP', 'PAUSE', 'mail']);
@@ -232,6 +249,7 @@ async function main() {
   await login(node);
   await otherPort(page, node);
   await stuckModel(page, node, db);
+  await reportedFailure(page, nodes[1], db);
   await pausedGroup(page, node, db);
   await heldStream(page, node, db);
   await phone(node);

@@ -69,6 +69,9 @@ func (l *liveReaders) ask(db commandSender) {
 	}
 	l.running = nil
 	for _, r := range health.ReadersIn(reply) {
+		if r.Failure.HasStopped() && len(r.At) == 0 {
+			continue
+		}
 		if r.Name == "" {
 			l.running = append(l.running, "one without a name (user "+r.User+")")
 		} else if r.Name != event.ImportName && r.Name != timedImportName {

@@ -27,22 +27,33 @@ func readerLines(reply client.Value, showsAll bool) (lines []string) {
 			lines = append(lines, fmt.Sprintf("more stuck readers, which --all prints: %d", len(stuck)-i))
 			break
 		}
-		line := "stuck reader: user " + r.User
-		if r.Name != "" {
-			line += ", name " + r.Name
-		}
-		line += fmt.Sprintf(", at %s; %s behind, no progress for %s", r.Nodes, wording.Plural(int(r.Lag), "event"),
-			r.Stalled.Round(time.Second))
-		if r.Reconnects {
-			line += ", keeps reconnecting"
-		}
-		if r.EventID != "" {
-			line += "; it has not got past event " + r.EventID
-		}
-		lines = append(lines, line)
+		lines = append(lines, stuckReaderLine(r))
 	}
 	for _, gap := range health.ReaderGaps(reply) {
 		lines = append(lines, "note: "+gap)
 	}
 	return lines
+}
+
+func stuckReaderLine(r health.Reader) string {
+	line := "stuck reader: user " + r.User
+	if r.Name != "" {
+		line += ", name " + r.Name
+	}
+	if len(r.At) > 0 {
+		line += fmt.Sprintf(", at %s; %s behind", r.Nodes, wording.Plural(int(r.Lag), "event"))
+	}
+	line += fmt.Sprintf(", no progress for %s", r.Stalled.Round(time.Second))
+	switch f := r.Failure; {
+	case f.HasStopped():
+		return fmt.Sprintf("%s; it has stopped with %s. %s", line, f.Code, f.Advice)
+	case f.Code != "":
+		return fmt.Sprintf("%s; it fails on the transaction of event %s: %s. %s", line, r.EventID, f.Error, f.Advice)
+	case r.Reconnects:
+		line += ", keeps reconnecting"
+	}
+	if r.EventID != "" {
+		line += "; it has not got past event " + r.EventID
+	}
+	return line
 }

@@ -29,3 +29,19 @@ func TestStatus_NamesStuckReadersAndWhatItLacks(t *testing.T) {
 		t.Errorf("got %q, and with --all %q", some, all)
 	}
 }
+
+func TestStatus_NamesTheFailureOfAReadModel(t *testing.T) {
+	stuck := mapOf("user", "app", "name", "sales", "state", "failed", "nodes", listOf(valueOf(4)), "lag", 3,
+		"stalled_ms", 2000, "event_id", "e1",
+		"failure", mapOf("code", "STUCK", "event_id", "e3", "error", "KeyError at sales.py:41", "advice", "Correct it."))
+	stopped := mapOf("user", "app", "name", "stock", "state", "failed", "nodes", listOf(), "stalled_ms", 9000,
+		"failure", mapOf("code", "WRONGPOS", "advice", "Rebuild it."))
+	want := []string{
+		"stuck reader: user app, name sales, at node 4; 3 events behind, no progress for 2s; it fails on the transaction " +
+			"of event e3: KeyError at sales.py:41. Correct it.",
+		"stuck reader: user app, name stock, no progress for 9s; it has stopped with WRONGPOS. Rebuild it.",
+	}
+	if got := readerLines(mapOf("readers", listOf(stuck, stopped)), false); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
