@@ -24,6 +24,8 @@ type modelBacklog struct {
 	ends    []event.Place // by bucket
 	isExact bool          // each end is that of a selected event, which the checkpoint reaches unless it is deleted
 	first   *Event        // the first that was missing at the last search; nil: none
+
+	reported string // the failure of another process, while the checkpoint has stood still
 }
 
 // measure finds what the model lacks now. Unless that is more than a page, it asks each bucket once.

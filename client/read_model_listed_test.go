@@ -11,7 +11,6 @@ import (
 	"sierradb/internal/health"
 )
 
-// The runner tells the server nothing of its failure, and yet operators get the event from there.
 func TestReadModel_IsListedWithTheEventOnWhichItIsStuck(t *testing.T) {
 	testModel(t, func(t *modelTest) {
 		var poison string
@@ -43,6 +42,8 @@ func TestReadModel_IsListedWithTheEventOnWhichItIsStuck(t *testing.T) {
 			got := health.ReadersIn(reply)
 			if len(got) != 1 || got[0].Name != "sales" || !got[0].IsStuck || got[0].EventID != poison || got[0].Lag != 2 {
 				t.Errorf("the readers are %+v, want sales stuck at %s", got, poison)
+			} else if want := "*errors.errorString"; got[0].Failure.Code != "STUCK" || got[0].Failure.Error != want {
+				t.Errorf("the failure is %+v, want %s without its text", got[0].Failure, want)
 			}
 		}
 		<-ended

@@ -33,6 +33,7 @@ type modelRunner struct {
 	checkpoint *runCheckpoint // nil until the first load
 	goal       *modelBacklog  // nil: the runner does not end when it has caught up
 	at         checked        // the checkpoint, as this instance has last seen it
+	reporter   modelReporter  // of the current turn
 	failures   int            // since the last progress
 }
 
@@ -59,6 +60,7 @@ func (r *modelRunner) run(ctx context.Context) error {
 func (r *modelRunner) takeTurn(ctx context.Context) error {
 	ask, disconnect := r.c.named(r.name).consumer()
 	defer disconnect()
+	r.reporter = modelReporter{ask: ask}
 	err := r.follow(ctx, ask)
 	if errors.Is(err, errOvertaken) {
 		disconnect() // the node would report an idle connection as a stuck reader
@@ -74,6 +76,7 @@ func (r *modelRunner) takeTurn(ctx context.Context) error {
 	if err == nil || errors.Is(err, errCaughtUp) {
 		return err
 	}
+	r.reporter.failure(ctx, err)
 	return r.backOff(ctx, err)
 }
 
@@ -117,6 +120,7 @@ func (r *modelRunner) follow(ctx context.Context, ask asker) (err error) {
 			}
 			err = r.commit(ctx, events[:cut], to)
 			if err == nil || errors.Is(err, errOvertaken) {
+				r.reporter.progress(ctx)
 				r.checkpoint.writes.report(r.c.log(), r.name)
 			}
 			if err != nil {
@@ -165,6 +169,7 @@ func (r *modelRunner) commit(ctx context.Context, events []Event, position strin
 		return err
 	}
 	if cut == 0 {
+		r.reporter.stuck(ctx, last, err)
 		return r.errStuck(events, last, err)
 	}
 	if err := r.commit(ctx, events[:cut], events[cut-1].Position); err != nil {

@@ -61,11 +61,11 @@ func (m *ReadModel) waitFor(ctx context.Context, measure func(context.Context) (
 	if err == nil {
 		err = b.await(ctx, seen, onProgress)
 	}
-	return m.behind(ctx, b.first, err)
+	return m.behind(ctx, &b, err)
 }
 
 // behind returns the error of a wait.
-func (m *ReadModel) behind(ctx context.Context, missing *Event, err error) error {
+func (m *ReadModel) behind(ctx context.Context, b *modelBacklog, err error) error {
 	if err == nil || ctx.Err() == nil {
 		return err
 	}
@@ -73,9 +73,9 @@ func (m *ReadModel) behind(ctx context.Context, missing *Event, err error) error
 	if errors.Is(err, errDatabaseLate) {
 		state = "may lack events: " + errDatabaseLate.Error() + "; if requests hold all connections of its pool while " +
 			"they wait, give the read model a pool of its own"
-	} else if missing != nil {
-		advice := "check that an instance runs, and read its log"
-		state = "still lacks " + describeEvent(missing) + ": " + *cmp.Or(m.failure.Load(), &advice)
+	} else if b.first != nil {
+		advice := cmp.Or(b.reported, "check that an instance runs, and read its log")
+		state = "still lacks " + describeEvent(b.first) + ": " + *cmp.Or(m.failure.Load(), &advice)
 	}
 	return fmt.Errorf("%w the read model %s %s (%w)", ErrBehind, m.name, state, context.Cause(ctx))
 }
@@ -94,8 +94,12 @@ func (b *modelBacklog) await(ctx context.Context, seen *localBatch, onProgress f
 				return nil
 			}
 			isLong := pause > longestPoll/2
+			if at == before && isLong && b.reported == "" && b.m.failure.Load() == nil {
+				b.reported = b.m.reportedFailure(ctx)
+			}
 			if at != before {
 				before = at
+				b.reported = ""
 				onProgress()
 			} else if isLong && time.Since(checked) >= checkAheadEvery {
 				checked = time.Now()

@@ -6,6 +6,7 @@ import { ERASED } from './forget.js';
 import type { ModelState } from './model-state.js';
 import { checkOptions } from './options.js';
 import { poolRemedy } from './pool-watch.js';
+import { reportedFailure } from './report.js';
 import { Runner } from './runner.js';
 import { canonical, keyOf } from './selection.js';
 import { skip } from './skip.js';
@@ -13,6 +14,9 @@ import { clearTimeout, setTimeout } from './timers.js';
 
 const longestPoll = 200;
 const longestShare = 1000; // milliseconds for which a probe holds up other calls at most, since its connection may be dead
+
+/** The checkpoint at the last look of a wait, and the failure that another process has reported since it is there. */
+type Seen = { position?: string; reported?: string | undefined };
 
 /** With a `stream` that exists, `wait` is only for the events of that stream's partition, and asks only one bucket. */
 export type Waiting = Keyed & { stream?: string | undefined };
@@ -70,7 +74,7 @@ export class ReadModel {
 
   /**
    * Returns once the tables have each selected event that was acknowledged before this call, whichever process applies it.
-   * After `timeout`, it throws BEHIND with the first missing event.
+   * After `timeout`, it throws BEHIND with the first missing event, and the model's failure.
    */
   async wait(timeout: Duration | number = { seconds: 10 }, options: Waiting = {}): Promise<void> {
     checkOptions('wait', options, ['stream', 'partitionKey']);
@@ -79,6 +83,7 @@ export class ReadModel {
     let backlog: Backlog | undefined;
     let committed = ''; // by this process, since the call began
     let isOver = false;
+    const seen: Seen = {};
     const poll = async () => {
       backlog = await this.#measure(options);
       if (backlog.isReachedBy(committed)) return;
@@ -86,14 +91,14 @@ export class ReadModel {
       const first = this.#model.isLeading && backlog.isExact ? longestPoll / 2 : 2;
       for (let pause = first; backlog.first && !isOver; pause = Math.min(2 * pause, longestPoll)) {
         await this.#model.probes.pause(pause);
-        if (!isOver) await this.#look(backlog, pause > longestPoll / 2);
+        if (!isOver) await this.#look(backlog, seen, pause > longestPoll / 2);
       }
     };
     let timer: NodeJS.Timeout | undefined;
     let listener: (position: string) => void;
     try {
       await new Promise<void>((resolve, reject) => {
-        timer = setTimeout(() => reject(this.#behind(backlog?.first)), limit);
+        timer = setTimeout(() => reject(this.#behind(backlog?.first, seen.reported)), limit);
         listener = (position) => {
           committed = position;
           if (backlog?.isReachedBy(position)) resolve();
@@ -109,8 +114,11 @@ export class ReadModel {
   }
 
   /** Reads the checkpoint, and notes what the model still lacks. */
-  #look(lacking: Backlog, isLong: boolean): Promise<void> {
+  #look(lacking: Backlog, seen: Seen, isLong: boolean): Promise<void> {
     return this.#model.fromCheckpoint(lacking.partitions, async (position) => {
+      if (position !== seen.position) seen.reported = undefined;
+      else if (isLong && !this.#model.failure) seen.reported ??= await reportedFailure(this.#model);
+      seen.position = position;
       if (lacking.isReachedBy(position)) lacking.first = undefined;
       // The events may be deleted, or a trim may have stopped the model anywhere in its next batch.
       else if (isLong) await lacking.search(position, lacking.allowsDeleted ? 1 : batchSize);
@@ -166,8 +174,8 @@ export class ReadModel {
     return own;
   }
 
-  #behind(missing: Undecoded | undefined): SierraError {
-    const { checkpoint, failure = 'check that an instance runs, and read its log' } = this.#model;
+  #behind(missing: Undecoded | undefined, reported: string | undefined): SierraError {
+    const { checkpoint, failure = reported ?? 'check that an instance runs, and read its log' } = this.#model;
     if (checkpoint.database.isStalled?.()) return new SierraError(`BEHIND the read model ${checkpoint.name} is held up, because ${poolRemedy}`);
     const state = missing ? `still lacks ${described(missing)}: ${failure}` : 'may lack events: SierraDB or its database has not answered in time';
     return new SierraError(`BEHIND the read model ${checkpoint.name} ${state}`);

@@ -10,6 +10,7 @@ import { described, type Undecoded } from './event.js';
 import { FailureLog, textOf } from './failure-log.js';
 import type { ModelState } from './model-state.js';
 import { digestOf, splitCheckpoint } from './position.js';
+import { Reporter } from './report.js';
 import { maySkip } from './skip.js';
 
 const block = 1000; // less than a standby waits, since a read that skips events moves the checkpoint only then
@@ -55,11 +56,13 @@ export class Runner {
   /** Applies events for as long as it can, and then waits until another try makes sense. It says whether the goal is reached. */
   async #takeTurn(own: Connection): Promise<boolean> {
     this.#own = own;
+    const reporter = new Reporter(own);
     try {
-      if (await this.#follow(own).catch((e: unknown) => this.#unlessPassed(e))) return true;
+      if (await this.#follow(own, reporter).catch((e: unknown) => this.#unlessPassed(e))) return true;
       own.close(new Error('another instance is faster')); // the node would report an idle connection as a stuck reader
       return await this.#standBy().catch((e: unknown) => this.#unlessPassed(e));
     } catch (e) {
+      await reporter.failure(e);
       if (!this.#hasEnded()) await (own.closed ? this.#model.probes : own).pause(this.#delayAfter(e));
       return false;
     } finally {
@@ -75,7 +78,7 @@ export class Runner {
     return false;
   }
 
-  async #follow(own: Connection): Promise<boolean> {
+  async #follow(own: Connection, reporter: Reporter): Promise<boolean> {
     this.#at = await this.#model.filterCheck.check(await this.#checkpoint.load(), own); // which `stop` closes
     const { filter, allowDeleted } = this.#model.projector;
     const options = [...filter, 'COUNT', batchSize, 'BLOCK', this.#goal ? 1 : block];
@@ -87,7 +90,8 @@ export class Runner {
       position = page.position;
       held = page.more ? events.splice(startOfTransaction(events, events.length - 1)) : [];
       const to = held.length > 0 ? events.at(-1)?.position : position;
-      const won = !to || (await this.#commit(events, to));
+      const won = !to || (await this.#commit(events, to, reporter));
+      if (to) await reporter.progress();
       this.#checkpoint.writes.report(this.#model.checkpoint.name);
       if (!won) return false;
       if (this.#goal && !page.more) return true;
@@ -96,7 +100,7 @@ export class Runner {
   }
 
   /** Returns false if the checkpoint was elsewhere. It halves a batch that fails, down to one transaction. */
-  async #commit(events: Undecoded[], position: string): Promise<boolean> {
+  async #commit(events: Undecoded[], position: string, reporter: Reporter): Promise<boolean> {
     const { filterCheck, projector } = this.#model;
     const [at, to] = [this.#at.stored, filterCheck.after(this.#at, events, position)];
     const progress: { last?: Undecoded } = {};
@@ -121,14 +125,18 @@ export class Runner {
       if ((await this.#checkpoint.load()) !== at) return false; // a conflict, or a commit whose reply was lost
       if (!progress.last) throw e;
       const cut = startOfTransaction(events, events.length >> 1) || startOfTransaction(events, events.length - 1);
-      if (cut > 0) return (await this.#commit(events.slice(0, cut), events[cut - 1]!.position)) && this.#commit(events.slice(cut), position);
-      throw Object.assign(new SierraError(this.#stuckText(events, progress.last, e)), { cause: e });
+      if (cut > 0) {
+        const won = await this.#commit(events.slice(0, cut), events[cut - 1]!.position, reporter);
+        return won && this.#commit(events.slice(cut), position, reporter);
+      }
+      const summary = summaryOf(e, false, `while applying ${progress.last.name}`);
+      await reporter.stuck(progress.last, summary);
+      throw Object.assign(new SierraError(this.#stuckText(events, progress.last, summary)), { cause: e });
     }
   }
 
-  #stuckText(transaction: Undecoded[], failed: Undecoded, error: unknown): string {
+  #stuckText(transaction: Undecoded[], failed: Undecoded, summary: string): string {
     const { checkpoint, filterCheck } = this.#model;
-    const summary = summaryOf(error, false, `while applying ${failed.name}`);
     const text = `STUCK the read model ${checkpoint.name} can't apply the transaction of ${described(failed)}: ` +
       `${summary}. Correct this reader and deploy it. Only as a last resort, correct the event by replacing ` +
       'it: see "Correct a wrong event" in docs/guides/changes.md';

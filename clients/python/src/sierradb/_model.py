@@ -22,6 +22,7 @@ from ._filter_change import FilterCheck
 from ._forget import ERASED
 from ._progress import Watch
 from ._projection import Projection
+from ._report import reported_failure
 from ._selection import partition_key_of
 
 _PROBES = "read-models:probe"  # a node does not take a connection with such a name for a reader that falls behind
@@ -102,6 +103,7 @@ class Wait:
         reload = None if model.projection.allows_deleted else self._position
         self._backlog = Backlog(self._ask, model.projection.filter, model.projection.selects, reload)
         self._is_borrowing = False
+        self._reported: str | None = None  # by another process, while the checkpoint has stood still
 
     async def run(self, stream: str | None, key: Key) -> None:
         if stream is None and key is not None:
@@ -140,6 +142,10 @@ class Wait:
             if self._backlog.is_reached_by(at):
                 return
             is_long = pause > _LONGEST_POLL / 2
+            if at != before:
+                self._reported = None
+            elif is_long and not (self._reported or self._model.failure):
+                self._reported = await reported_failure(self._ask, self._model.name)
             if is_long and at == before != searched:  # a runner stops at a trim anywhere in its next page
                 searched = at
                 await self._backlog.search(at, PAGE)
@@ -225,7 +231,7 @@ class Wait:
     def _behind(self) -> SierraError:
         state = "may lack events: SierraDB or its database has not answered in time"
         if self._backlog.first:
-            cause = self._model.failure or "check that an instance runs, and read its log"
+            cause = self._model.failure or self._reported or "check that an instance runs, and read its log"
             state = f"still lacks {described(self._backlog.first)}: {cause}"
         if self._is_borrowing:
             state += f"; {_OWN_POOL}"

@@ -95,8 +95,8 @@ class ReadModel(_Instance):
 
     def wait(self, timeout: Duration = 10, *, stream: str | None = None, partition_key: Key = None) -> None:
         """Returns once the tables have each selected event that was acknowledged before this call, whichever process
-        applies it. After `timeout`, it raises BEHIND with the first missing event. With a `stream` that exists, it
-        waits only for the events of that stream's partition, and asks only one bucket."""
+        applies it. After `timeout`, it raises BEHIND with the first missing event, and the model's failure. With a
+        `stream` that exists, it waits only for the events of that stream's partition, and asks only one bucket."""
         finish(Wait(self._model, seconds(timeout)).run(stream, partition_key))
 
     def lag(self) -> float:

@@ -6,6 +6,7 @@ Both clients share these coroutines, as they share those of `_connections`.
 import logging
 import time
 from functools import partial
+from typing import Any
 
 from ._backlog import ALLOW_DELETED, Backlog, described, page_of
 from ._checkpoints import RunCheckpoint
@@ -21,6 +22,7 @@ from ._pages import refuse_trimmed, reporting_trims
 from ._positions import digest_of, split_checkpoint
 from ._progress import note_commit
 from ._projection import Work
+from ._report import Reporter
 from ._strict import log
 
 _BLOCK = 1000  # milliseconds; less than a standby waits, since a read that skips events moves the checkpoint only then
@@ -58,10 +60,12 @@ class Runner:
         goal = await self._model.backlog(self._model.projection.selects) if self._until_end else None
         while not self._has_ended():
             async with self._client.connect(self._model.name) as own:
+                reporter = Reporter(partial(self._ask_briefly, own))
                 try:
-                    if await self._follow(own, goal):
+                    if await self._follow(own, reporter, goal):
                         return
                 except Exception as e:
+                    await reporter.failure(e)
                     await self._back_off(e)
                     continue
             try:
@@ -72,6 +76,9 @@ class Runner:
         if self._until_end:
             raise Closed
 
+    async def _ask_briefly(self, own: Connections, words: list[Any]) -> Any:
+        return await self._client.ask(self._client.commands.ask(words, once=True, timeout=1.0), own)
+
     def _check_name(self) -> None:
         name, projection = self._model.name, self._model.projection
         if self._client.handlers.setdefault(name, projection.code) != projection.code:
@@ -81,7 +88,7 @@ class Runner:
                 projection.is_strict,
             )
 
-    async def _follow(self, own: Connections, goal: Backlog | None) -> bool:
+    async def _follow(self, own: Connections, reporter: Reporter, goal: Backlog | None) -> bool:
         """Applies events until another instance is faster. It returns True once the model has reached the goal."""
         self._at = await self._check(await self._checkpoint.load())
         position = self._at.position
@@ -104,7 +111,8 @@ class Runner:
             whole, held = events[:cut], events[cut:]
             if held and not whole:
                 continue
-            won = await self._commit(whole, whole[-1].position if held else position)
+            won = await self._commit(whole, whole[-1].position if held else position, reporter)
+            await reporter.progress()
             self._checkpoint.writes.report(self._model.name)
             if not won:
                 return False
@@ -116,7 +124,7 @@ class Runner:
         patience = None if self._until_end else 1.0  # so that an outage does not hold up `stop`
         return await self._model.filter_check.check(stored, partial(self._model.probe, patience=patience))
 
-    async def _commit(self, events: list[Event], position: str) -> bool:
+    async def _commit(self, events: list[Event], position: str, reporter: Reporter) -> bool:
         """Returns False if the checkpoint was elsewhere. It halves a batch that fails, down to one transaction."""
         at, to = self._at.stored, self._model.filter_check.after(self._at, events, position)
         work = Work(self._model.projection, events, self._model.checkpoint.idle_millis / 1000)
@@ -137,7 +145,9 @@ class Runner:
                 raise
             cut = _start_of_transaction(events, len(events) // 2) or _start_of_transaction(events, len(events) - 1)
             if cut == 0:
-                raise self._stuck(events, work.event, to.stored, e) from e
+                summary = summary_of(e, self._model.projection.handler_of(work.event))
+                await reporter.stuck(work.event, summary)
+                raise self._stuck(events, work.event, to.stored, summary) from e
         else:
             if won:
                 note_commit(self._model.name, to.position)
@@ -146,11 +156,10 @@ class Runner:
             self._logged.clear()
             return won
         first, rest = events[:cut], events[cut:]
-        return await self._commit(first, first[-1].position) and await self._commit(rest, position)
+        return await self._commit(first, first[-1].position, reporter) and await self._commit(rest, position, reporter)
 
-    def _stuck(self, transaction: list[Event], last: Event, to: str, error: Exception) -> SierraError:
+    def _stuck(self, transaction: list[Event], last: Event, to: str, summary: str) -> SierraError:
         """`to` is the checkpoint behind the transaction."""
-        summary = summary_of(error, self._model.projection.handler_of(last))
         text = (
             f"STUCK the read model {self._model.name} can't apply the transaction of {described(last)}: "
             f"{summary}. Correct this reader and deploy it. Only as a last resort, correct the event by "

@@ -18,6 +18,7 @@ import (
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/e2e"
+	"sierradb/internal/health"
 	"sierradb/internal/testkit/proxytest"
 	"sierradb/internal/testkit/servertest"
 )
@@ -197,6 +198,9 @@ func (r *modelCaseRun) take(t *testing.T, s modelStep) modelReply {
 			list, _ := r.db.Do(t.Context(), "CLIENT", "LIST")
 			return strings.Contains(list.Text(), " name="+s.Model+" ")
 		})
+	case "reported":
+		wanted := regexp.MustCompile(strings.ReplaceAll(s.Text, "MARKED", markedEvent))
+		awaitModels(t, "the server has the report "+s.Text, func() bool { return wanted.MatchString(r.reported(t, s.Model)) })
 	case "logged":
 		wanted := regexp.MustCompile(strings.ReplaceAll(s.Text, "MODEL", s.Model))
 		awaitModels(t, "the log has "+s.Text, func() bool { return wanted.MatchString(r.program.log.String()) })
@@ -233,19 +237,52 @@ func (r *modelCaseRun) take(t *testing.T, s modelStep) modelReply {
 		defer r.waiter.must(t, modelRequest{Do: "close"})
 		return r.waiter.receive()
 	case "wait":
-		// On a slow machine, a short wait may end before it has learnt what the step expects of its error.
-		for s.Millis > 0 && s.Millis < e2e.Patience.Milliseconds() {
-			reply := r.program.ask(s.modelRequest)
-			if reply.Error == "" || regexp.MustCompile(s.Fails).MatchString(reply.Error) {
-				return reply
-			}
-			s.Millis *= 2
-		}
-		fallthrough
+		return waitInProgram(r.program, s)
+	case "wait_elsewhere":
+		r.connectWaiter(t)
+		defer r.waiter.must(t, modelRequest{Do: "close"})
+		s.Do = "wait"
+		return waitInProgram(r.waiter, s)
 	default:
 		return r.program.ask(s.modelRequest)
 	}
 	return modelReply{}
+}
+
+// waitInProgram repeats a short wait, which on a slow machine may end before it has learnt what the step expects.
+func waitInProgram(p *modelProgram, s modelStep) modelReply {
+	for s.Millis > 0 && s.Millis < e2e.Patience.Milliseconds() {
+		reply := p.ask(s.modelRequest)
+		if reply.Error == "" || regexp.MustCompile(s.Fails).MatchString(reply.Error) {
+			return reply
+		}
+		s.Millis *= 2
+	}
+	return p.ask(s.modelRequest)
+}
+
+// reported returns the code, the event and the error with which the server lists a model, or "".
+func (r *modelCaseRun) reported(t *testing.T, model string) string {
+	reply, err := r.db.Do(t.Context(), "ECLUSTER", "READERS")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, reader := range health.ReadersIn(reply) {
+		switch f := reader.Failure; {
+		case strings.Contains(f.Error, "secret"):
+			t.Fatalf("the report quotes data: %s", f.Error)
+		case reader.Name == model && f.HasStopped():
+			return f.Code + " " + f.Error
+		case reader.Name == model && f.Code != "":
+			return f.Code + " " + reader.EventID + " " + f.Error
+		}
+	}
+	return ""
+}
+
+func (r *modelCaseRun) connectWaiter(t *testing.T) {
+	r.waiter.must(t, modelRequest{Do: "connect", Address: r.server.Addr})
+	r.waiter.must(t, r.defined)
 }
 
 // skipStatement matches the SQL with which STUCK offers to skip a transaction.
@@ -311,8 +348,7 @@ func (r *modelCaseRun) beginWait(t *testing.T) {
 		return r.commands(t) - own
 	}
 	before := commandsOfOthers()
-	r.waiter.must(t, modelRequest{Do: "connect", Address: r.server.Addr})
-	r.waiter.must(t, r.defined)
+	r.connectWaiter(t)
 	r.waiter.send(modelRequest{Do: "wait", Model: r.defined.Model})
 	awaitModels(t, "the wait polls", func() bool { return commandsOfOthers() >= before+10 })
 }

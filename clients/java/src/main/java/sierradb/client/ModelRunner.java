@@ -34,6 +34,7 @@ final class ModelRunner {
     private final Backlog goal; // null if the runner does not end when it has caught up
     private final CountDownLatch stopping = new CountDownLatch(1);
     private volatile Pool own;
+    private ModelReports reports; // on the connection of the current turn
     private FilterChange.Checked at; // the checkpoint, as this instance has last seen it
     private Event last; // that a handler has got in the current try
     private int failures; // since the last progress
@@ -53,11 +54,13 @@ final class ModelRunner {
     Void run() throws Exception {
         while (!isStopping()) {
             own = pool.dedicated(checkpoint.name());
+            reports = new ModelReports(own);
             try {
                 if (takeTurn()) {
                     return null;
                 }
             } catch (Exception e) {
+                reports.failure(e);
                 backOff(e);
             } finally {
                 own.close();
@@ -98,6 +101,7 @@ final class ModelRunner {
         Selection selection = Selection.all().matching(projection.filter()).withEventPositions();
         Pages pages = new Pages(own, goal == null ? selection : selection.untilEnd(), at.position(), Pages::abort);
         pages.refuseTrimmed(projection.refusesTrimmed());
+        pages.keepPool(); // for the reports
         List<Event> events = new ArrayList<>(); // between pages, those of a transaction that may go on
         while (!isStopping()) {
             Page page = pages.read(true);
@@ -111,6 +115,7 @@ final class ModelRunner {
                 continue;
             }
             boolean won = commit(batch, whole ? page.position() : endOf(batch));
+            reports.progress();
             writes.report(checkpoint.name());
             if (!won) {
                 return false;
@@ -161,6 +166,7 @@ final class ModelRunner {
             int middle = startOfTransaction(events, events.size() / 2);
             int cut = middle > 0 ? middle : startOfTransaction(events, events.size() - 1);
             if (cut == 0) {
+                reports.stuck(last, ErrorLog.WITHOUT_TEXTS.describe(e));
                 throw stuck(events, e);
             }
             List<Event> first = events.subList(0, cut);

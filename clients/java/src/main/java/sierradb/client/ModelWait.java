@@ -7,6 +7,7 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Supplier;
 
 /** One call of {@link ReadModel#await}. It gives whether the read model has caught up in time. */
 final class ModelWait implements Callable<Boolean> {
@@ -20,17 +21,21 @@ final class ModelWait implements Callable<Boolean> {
     private final Commits commits;
     private final Backlog backlog;
     private final StreamId stream; // null: all
+    private final Supplier<Optional<String>> askReport;
     private volatile Deadline deadline;
+    private volatile String reported; // by another process, while the checkpoint has stood still
     private Position seen; // the checkpoint at the last look
 
     ModelWait(Checkpoint checkpoint, FilterChange filter, AtomicReference<CompletableFuture<Backlog>> latestProbe,
-            Commits commits, Backlog backlog, StreamId stream, Duration timeout) {
+            Commits commits, Backlog backlog, StreamId stream, Duration timeout,
+            Supplier<Optional<String>> askReport) {
         this.checkpoint = checkpoint;
         this.filter = filter;
         this.latestProbe = latestProbe;
         this.commits = commits;
         this.backlog = backlog;
         this.stream = stream;
+        this.askReport = askReport;
         deadline = Deadline.after(timeout);
     }
 
@@ -74,6 +79,11 @@ final class ModelWait implements Callable<Boolean> {
             if (!backlog.isExact() || isLong) {
                 backlog.search(at);
             }
+            if (!at.equals(before)) {
+                reported = null;
+            } else if (isLong && reported == null) {
+                reported = askReport.get().orElse(null);
+            }
             if (isLong && at.equals(before) && !at.equals(checked)) {
                 backlog.checkNextPage(at);
                 checked = at;
@@ -89,6 +99,10 @@ final class ModelWait implements Callable<Boolean> {
 
     Optional<Event> missing() {
         return backlog.first();
+    }
+
+    Optional<String> reported() {
+        return Optional.ofNullable(reported);
     }
 
     /** Ends the polls. An interrupt could close the files of an embedded database. */

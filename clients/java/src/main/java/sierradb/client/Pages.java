@@ -25,6 +25,7 @@ public final class Pages implements Iterable<Page>, AutoCloseable {
     private boolean ended;
     private boolean passedOnce; // a loop of the program has come to the end
     private boolean refusesTrimmed;
+    private boolean keepsPool;
     private volatile boolean closed;
 
     Pages(Pool pool, Selection selection, Position from, Consumer<Pages> onClose) {
@@ -38,6 +39,11 @@ public final class Pages implements Iterable<Page>, AutoCloseable {
     /** Lets a page that has passed over a trimmed event fail, as that of a read model must. */
     void refuseTrimmed(boolean refuses) {
         refusesTrimmed = refuses;
+    }
+
+    /** Leaves the pool open after the last page, for an owner that has more to send. */
+    void keepPool() {
+        keepsPool = true;
     }
 
     /** Lets a node check the rights and the position, and fixes LATEST or a time so that no retry can move it. */
@@ -92,8 +98,8 @@ public final class Pages implements Iterable<Page>, AutoCloseable {
             Page page = new Page(selection.events(reply), reply.get("position").position(),
                     !reply.get("has_more").isTrue());
             position = page.position();
-            if (page.caughtUp() && !endless) {
-                ended = true;
+            ended = page.caughtUp() && !endless;
+            if (ended && !keepsPool) {
                 close();
             }
             return page;

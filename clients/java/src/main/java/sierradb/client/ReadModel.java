@@ -100,7 +100,7 @@ public final class ReadModel implements AutoCloseable {
      * applies it. Both this call and the model need connections, so if the caller holds one, as in a transaction, give
      * the model a pool of its own.
      *
-     * @throws SierraException {@link #BEHIND} with the first missing event, if the time runs out
+     * @throws SierraException {@link #BEHIND} with the first missing event and the model's failure, if time runs out
      * @throws IncompleteHistoryException if events that the tables lack are trimmed
      */
     public void await(Duration timeout) throws SQLException, InterruptedException {
@@ -119,7 +119,8 @@ public final class ReadModel implements AutoCloseable {
         long left = Deadline.after(timeout).nanosLeft();
         Duration limit = left > 0 ? LAST_LOOK.plusNanos(left) : ONLY_LOOK;
         Backlog backlog = backlog(projection::selects, limit.plus(ONLY_LOOK)); // so that BEHIND comes first
-        ModelWait wait = new ModelWait(checkpoint, filter, latestProbe, commits, backlog, stream, timeout);
+        ModelWait wait = new ModelWait(checkpoint, filter, latestProbe, commits, backlog, stream, timeout,
+                () -> failure.get() == null ? new ModelReports(probes).reported(checkpoint.name()) : Optional.empty());
         try {
             if (!result(PROBING.submit(wait), Deadline.after(limit))) {
                 throw behind(wait);
@@ -151,7 +152,8 @@ public final class ReadModel implements AutoCloseable {
     }
 
     private SierraException behind(ModelWait wait) {
-        String cause = Objects.requireNonNullElse(failure.get(), "check that an instance runs, and read its log");
+        String cause = Objects.requireNonNullElse(failure.get(),
+                wait.reported().orElse("check that an instance runs, and read its log"));
         String state = wait.missing().map(e -> "still lacks " + ModelRunner.describe(e) + ": " + cause)
                 .orElse("may lack events: SierraDB or its database has not answered in time");
         return new SierraException(BEHIND, "the read model " + checkpoint.name() + " " + state
