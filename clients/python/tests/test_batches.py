@@ -4,6 +4,7 @@ import asyncio
 import random
 import threading
 from collections import Counter
+from functools import partial
 from typing import Any
 
 import pytest
@@ -158,3 +159,32 @@ def test_a_silent_command_fails_no_other_call_of_its_batch() -> None:
             return [await calls[0], *versions]
 
     assert asyncio.run(main()) == [0, 2, 3]
+
+
+def test_a_batch_leaves_a_silent_node_although_its_first_call_is_canceled() -> None:
+    """The first node never answers the batch, but would answer a repeat. A reply is the index of its node."""
+    stalled: set[threading.Thread] = set()
+
+    async def main() -> list[int | None]:
+        loop, has_stalled = asyncio.get_running_loop(), asyncio.Event()
+
+        def answer(index: int, words: list[bytes]) -> bytes:
+            if words[0] != b"ESVER":
+                return greeting(words)
+            if words[1] in (b"alone", b"first"):
+                stalled.add(threading.current_thread())
+            if words[1] == b"last":
+                loop.call_soon_threadsafe(has_stalled.set)
+            return b"" if threading.current_thread() in stalled else b":%d\r\n" % index
+
+        async with sierradb.asyncio.SierraDB(",".join(Mock(partial(answer, n)).address for n in (0, 1))) as db:
+            alone, first, *others = (asyncio.create_task(db.version(s)) for s in ("alone", "first", "second", "last"))
+            await has_stalled.wait()
+            first.cancel()
+            (shared,) = (connection for connection, state in db._hasty._states.items() if state.owed == 3)
+            shared._reader.set_exception(TimeoutError())
+            versions = await asyncio.gather(*others)
+            alone.cancel()
+            return versions
+
+    assert asyncio.run(main()) == [1, 1]

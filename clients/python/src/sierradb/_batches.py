@@ -125,8 +125,9 @@ class Batches:
                 if not all(call.reply.done() for call in batch.calls):
                     await to.send(first, batch.converse)
             except Exception as e:
-                if batch.calls:  # only the first of these may have caused the failure
-                    _fail(batch.calls[0].reply, e)
+                # The later calls can't have caused the failure. But one call must get it, and leave a silent node.
+                if waiting := [call.reply for call in batch.calls if not call.reply.done()]:
+                    _fail(waiting[0], e)
 
     def _seal(self, key: Hashable, batch: _Batch) -> None:
         if self._open.get(key) is batch:
