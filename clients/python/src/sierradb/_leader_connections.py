@@ -66,7 +66,7 @@ class LeaderConnections(Connections):
 
     async def _greet(self, connection: Any) -> None:
         """A reported address may lead to another store, which must not get the password."""
-        connection._parser.on_connect(connection)  # redis-py does that only in its handshake
+        connection.begin_reading()
         await result_of(connection.send_command("CLIENT", "ROUTED", self._index))
         id = await result_of(connection.read_response())
         id = id.decode(errors="replace") if isinstance(id, bytes) else ""

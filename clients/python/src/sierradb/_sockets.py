@@ -48,6 +48,10 @@ class _Blocking(redis.Connection):
         _limit_unsent(sock)
         return sock
 
+    def begin_reading(self) -> None:
+        """Allows a command before the login. redis-py itself does this only in its handshake."""
+        self._parser.on_connect(self)
+
     def peer(self) -> Any:
         assert self._sock is not None
         return self._sock.getpeername()
@@ -141,6 +145,10 @@ class _Async(redis.asyncio.Connection):
         self._silence = _Silence(self._reader)
         self._writer.transport.set_write_buffer_limits(PIECE)
         _limit_unsent(self._writer.get_extra_info("socket"))
+
+    def begin_reading(self) -> None:
+        """Allows a command before the login. redis-py itself does this only in its handshake."""
+        self._parser.on_connect(self)
 
     def peer(self) -> Any:
         assert self._writer is not None
