@@ -141,6 +141,17 @@ def test_a_worker_takes_what_it_will_finish_soon(concurrency: int, took: float, 
     assert jobs.wanted() == count
 
 
+@pytest.mark.parametrize(("took", "tries", "gathers"), [(0.001, 5, True), (0.5, 5, False), (0.001, 1, False)])
+def test_quick_jobs_of_several_streams_share_an_acknowledgement(took: float, tries: int, gathers: bool) -> None:
+    jobs = renewed(1)
+    jobs.tries = tries
+    jobs.receive([dealt("a"), dealt("b")], 0)
+    jobs.finish(jobs.start(0), took)
+    assert jobs.tell_at() == (took + 0.01 if gathers else took)
+    jobs.finish(jobs.start(took), 2 * took)
+    assert jobs.tell_at() <= 2 * took
+
+
 def test_a_hot_stream_leaves_the_other_slots_to_cold_ones() -> None:
     jobs = renewed(4)
     jobs.receive([dealt("hot", version) for version in range(4)], 0)

@@ -16,6 +16,7 @@ HELD_MAX, HELD_PER_SLOT = 1000, 100  # jobs that run or wait
 READ_AHEAD = 0.1  # seconds of work that a worker takes beyond its free slots
 SLOW_AFTER = 1.0  # seconds for which a job may wait behind others, before the next renewal releases it
 ACK_EVERY = 0.1  # seconds for which acknowledgements are gathered while their streams have further jobs
+ACK_SOON = 0.01  # the same while only other streams have jobs, and these take less than that
 _WEIGHT = 0.125  # of the last job in the mean time of a job
 _LATE_RENEWALS = 3  # after which a job starts although its lease may be about to end
 
@@ -134,13 +135,20 @@ class Schedule:
         return job
 
     def finish(self, job: Held, now: float) -> None:
-        """The group hands out the next event of a stream only after the last acknowledgement, so that can't wait."""
+        """The group hands out the next event of a stream only after the last acknowledgement, so that can't wait long.
+        But a command for each quick job would cost as much as the job."""
         self.done.append(job.receipt)
-        gathers = job.stream in self._queues and self._may_take_ahead()
-        self.ack_at = min(self.ack_at, now + ACK_EVERY if gathers else now)
         self._measure(job, now)
+        has_next, may_gather = job.stream in self._queues, self._may_take_ahead()
+        due = now
+        if may_gather and has_next:
+            due += ACK_EVERY
+        elif may_gather and self._ready and self._mean < ACK_SOON:
+            due += ACK_SOON
+        if due < self.ack_at:
+            self.ack_at = due
         self._end(job)
-        if job.stream in self._queues and not gathers:
+        if has_next and not may_gather:
             self._unacknowledged[job.stream] = job.receipt
             self._index()
 
