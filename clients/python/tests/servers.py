@@ -16,6 +16,7 @@ from typing import Any
 import redis
 
 import sierradb
+from sierradb._outcome import Handling
 
 BINARY = os.environ.get("SIERRADB", "sierradb")
 
@@ -148,6 +149,11 @@ def migrated(file: Path | str, **options: Any) -> sqlite3.Connection:
     sql = sqlite3.connect(file, **options)
     sql.execute(sierradb.CHECKPOINT_TABLE_SQL)
     return sql
+
+
+def in_handler(db: sierradb.SierraDB) -> Handling:
+    """Makes the calls inside `with` those of a handler."""
+    return Handling(db._commands, None, "g", "g", sierradb.Job("", "a", "Placed", 0, 0, b"", None, 0, 0), None)
 
 
 def tool(*arguments: Any) -> None:

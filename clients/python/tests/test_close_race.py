@@ -6,7 +6,7 @@ import pytest
 import redis
 
 import sierradb
-from servers import Server
+from servers import Server, in_handler
 
 
 @pytest.mark.parametrize("overtakes", [False, True])
@@ -38,5 +38,5 @@ def test_close_has_found_the_connection_idle(server: Server, monkeypatch: pytest
         monkeypatch.setattr(pool, "take", get_and_close)
     else:
         begin_close()
-    with db._commands.in_handler():
+    with in_handler(db):
         assert db.execute("EAPPEND", "a", "Done")[b"stream_version"] == 0

@@ -12,7 +12,7 @@ import redis
 
 import sierradb
 import sierradb.asyncio
-from servers import Mock, Server, greeting
+from servers import Mock, Server, greeting, in_handler
 from sierradb import START, Job, New
 
 
@@ -136,7 +136,7 @@ def test_close_causes_no_failover() -> None:
 
 def test_close_spares_the_running_call_of_a_handler() -> None:
     db = closed_during_a_call()
-    with db._commands.in_handler():
+    with in_handler(db):
         assert db.execute("ESVER", "7") == 7
 
 

@@ -3,9 +3,9 @@
 import asyncio
 import threading
 import uuid
-from contextvars import ContextVar
 from dataclasses import dataclass, field
 
+from ._core import running_job
 from ._events import canonical
 from ._groups import Job
 from ._id_from import id_from
@@ -56,14 +56,10 @@ def _caller() -> object:
         return threading.current_thread()
 
 
-# The id and the idempotency key of the job whose handler is the caller.
-running_job: ContextVar[tuple[str, ...]] = ContextVar("sierradb job", default=())
-
-
 def as_cause(job: Job, group: str) -> Cause:
     """Lets `once` take a job, whose ids are those of `group`."""
     cause = Cause(job.id, group, job.key, job.idempotency_key, job.raw_metadata)
-    vars(job)["_cause"] = cause
+    job.__dict__["_cause"] = cause
     return cause
 
 
@@ -83,7 +79,8 @@ def cause_of(strictness: Strictness, given: Job | str | uuid.UUID, strict: bool 
             f"the request {given!r} is no UUID: for another key, pass id_from(namespace, key), with a fixed UUID as "
             "the namespace"
         ) from None
-    if id in running_job.get():
+    running = running_job.get()
+    if running is not None and id in (running.id, running.origin):
         mistake = "once has got the id of a job, so the ids of two groups can collide and the lineage is lost"
         strictness.suspect(f"{mistake}; pass the job itself, or strict=False", strict)
     return Cause(id)

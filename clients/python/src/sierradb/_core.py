@@ -12,8 +12,7 @@ import re
 import socket
 import ssl
 import time
-from collections.abc import Callable, Generator, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Generator, Sequence
 from contextvars import ContextVar
 from typing import Any, NamedTuple, TypeAlias, TypeVar
 
@@ -108,7 +107,7 @@ OPTIONS: dict[str, Any] = {
     "socket_keepalive_options": {getattr(socket, name): n for name, n in _KEEPALIVE.items() if hasattr(socket, name)},
 }  # fmt: skip
 _NOT_UP = "to wait longer for a server that is not up yet, call wait_for_cluster first"
-_handler: ContextVar[object] = ContextVar("sierradb handler", default=None)  # stands for one call of a handler
+running_job: ContextVar[Any] = ContextVar("sierradb job", default=None)  # the `Cause` of the caller's handler
 
 
 class Overdue(redis.TimeoutError):
@@ -150,26 +149,15 @@ class Commands:
         self.silent_since = math.inf  # when the first try began that none has answered since
         self.closed = False
         self._has_logged_outage = False  # since the last reply
-        self._handlers: set[object] = set()  # the values of `_handler` whose calls have not returned
+        self.handled: set[object] = set()  # the values of `running_job` whose handlers have not returned
         self.watches_states = False  # only the fixtures set it, because the checks are slow
         parts = max(math.ceil(min(patience, 1e6) / LONGEST), min(nodes, 2))
         self.limit = min(LONGEST, max(SHORTEST, patience / parts))
         self.hasty = min(HASTY, max(SHORTEST, patience / nodes))
 
-    @contextmanager
-    def in_handler(self) -> Iterator[None]:
-        """Surrounds a call of a handler. `close` spares the calls of its thread or task, and of the tasks it starts."""
-        call, outer = object(), _handler.get()
-        try:
-            _handler.set(call)
-            self._handlers.add(call)
-            yield
-        finally:
-            self._handlers.discard(call)
-            _handler.set(outer)
-
     def is_in_handler(self) -> bool:
-        return _handler.get() in self._handlers
+        """`close` spares the calls of a handler's thread or task, and of the tasks that it starts."""
+        return running_job.get() in self.handled
 
     def has_ended(self, endless: bool = False) -> bool:
         """Whether `close` applies to the caller. An endless loop ends in a handler, too."""

@@ -390,19 +390,21 @@ def _listed(commands: Commands, subcommand: str, group: str, decode: Callable[[d
         at, more = page[b"next"], page[b"has_more"]
 
 
-def job(e: dict[bytes, Any], **more: Any) -> Job:
+def job(e: dict[bytes, Any]) -> Job:
     """It does without the __init__ of the dataclass, as `event_with` does."""
     made = object.__new__(Job)
     fields = fields_of(e)
-    fields.update(more, tries=e[b"tries"])
+    fields["tries"] = e[b"tries"]
     for name, key in ("receipt", b"receipt"), ("cause", b"cause"), ("reason", b"reason"):
-        fields[name] = text.decode(errors="replace") if (text := e.get(key)) else ""
+        fields[name] = text.decode("utf-8", "replace") if (text := e.get(key)) else ""
     object.__setattr__(made, "__dict__", fields)
     return made
 
 
 def leased(e: dict[bytes, Any], lease: Lease) -> Job:
     """The job of a handler. The lists of a group name no run, so their events can't have a key."""
-    id = e[b"event_id"].decode()
-    run = e[b"run"].decode() if b"run" in e else None
-    return job(e, run=run, idempotency_key=id if run is None else id_from(id, f"run {run}"), _lease=lease)
+    made = job(e)
+    fields, run = made.__dict__, e[b"run"].decode() if b"run" in e else None
+    fields["run"], fields["_lease"] = run, lease
+    fields["idempotency_key"] = fields["id"] if run is None else id_from(fields["id"], f"run {run}")
+    return made

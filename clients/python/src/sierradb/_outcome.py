@@ -5,8 +5,8 @@ from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from typing import Self
 
-from ._cause import as_cause, running_job
-from ._core import Commands
+from ._cause import as_cause
+from ._core import Commands, running_job
 from ._events import TIME_MAX, TIME_MIN, New, SierraError, Time, lacks_zone, milliseconds, without_data
 from ._failures import end_span
 from ._groups import Job
@@ -64,10 +64,12 @@ class Handling:
     def __enter__(self) -> Self:
         if self._span is not None:
             self._span.__enter__()
-        self._token = running_job.set((self._cause.id, self._cause.origin))
+        self._token = running_job.set(self._cause)
+        self._commands.handled.add(self._cause)
         return self
 
     def __exit__(self, _: object, error: BaseException | None, __: object) -> None:
+        self._commands.handled.discard(self._cause)
         running_job.reset(self._token)
         if self._span is not None:
             end_span(self._span, error, self._commands.log_error_texts)

@@ -15,6 +15,7 @@ from ._connections import finish
 
 _LONGEST_WAIT = 1.0  # seconds; on Windows, Ctrl-C reaches the main thread only between two waits
 _LONGEST_TURN = 0.002  # seconds after which handlers that await nothing make way for other tasks
+_NOTHING = nullcontext()
 
 
 class Signal(Protocol):
@@ -92,7 +93,7 @@ class Threads:
                 thread.join(min(left, _LONGEST_WAIT))
 
     def keeping_cancellation(self) -> AbstractContextManager[None]:
-        return nullcontext()
+        return _NOTHING
 
     async def make_way(self) -> None:
         """The interpreter switches between threads by itself."""

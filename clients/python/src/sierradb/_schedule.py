@@ -5,7 +5,7 @@ It does no I/O, reads no clock and has no lock. Its caller passes the time, by `
 
 import heapq
 import math
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
@@ -87,11 +87,11 @@ class Schedule:
             return
         if not (self.waiting or self.done or self._has_timely_job()):
             self.renewed = now
-        queues: dict[StreamKey, deque[Held]] = {}
+        queues: dict[StreamKey, deque[Held]] = defaultdict(deque)
         for e in events:
             stream = e[b"partition_key"], e[b"stream_id"]
             self._received += 1
-            queues.setdefault(stream, deque()).append(Held(e, e[b"receipt"], stream, self._received, now))
+            queues[stream].append(Held(e, e[b"receipt"], stream, self._received, now))
         for stream in queues:  # a stream comes again only after its lease has ended
             self._queues.pop(stream, None)
             if earlier := self.running.get(stream):

@@ -217,13 +217,14 @@ class Worker:
         result, error = None, None
         try:
             handling = Handling(commands, self._host.tracing, self._group, self._ids_of, job, self._strict)
-            with self._runtime.keeping_cancellation(), commands.in_handler(), handling:
+            with self._runtime.keeping_cancellation(), handling:
                 returned = self._handle(job)
                 result = await returned if self._runtime.awaits and inspect.isawaitable(returned) else returned
                 handling.take(result)
         except Exception as e:
             error = e
-        refuse_unfinished("handle", result)
+        if result is not None:
+            refuse_unfinished("handle", result)
         if error is None:
             with self._lock:
                 self._jobs.finish(held, time.monotonic())
