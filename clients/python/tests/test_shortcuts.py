@@ -147,7 +147,7 @@ def test_metadata_is_parsed_on_demand_but_hides_no_schema(db: SierraDB) -> None:
             lined.read(e)
 
 
-@pytest.mark.parametrize("version", [3, 4])
+@pytest.mark.parametrize("version", [3, 4, 5])
 def test_an_id_is_that_of_the_module_uuid(version: int) -> None:
     for bits in map(random.Random(1).randbytes, [16] * 100):
         assert _events.uuid_of(bits, version) == str(UUID(bytes=bits, version=version))

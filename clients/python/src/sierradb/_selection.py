@@ -1,15 +1,16 @@
 """What a follow loop reads, and the command that reads it."""
 
+import hashlib
 import re
 import uuid
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
-from ._events import Event, Key, SierraError, Stream, hash_tag, keyed
+from ._events import Event, Key, SierraError, Stream, hash_tag, keyed, uuid_of
 
 Streams = Iterable[str | Stream]
 
-_NAMESPACE = uuid.UUID("219bd637-e279-53e9-9e2b-eabe5d9120cc")  # of the partition keys that stream ids give
+_NAMESPACE = uuid.UUID("219bd637-e279-53e9-9e2b-eabe5d9120cc").bytes  # of the partition keys that stream ids give
 _PREFIXES_MAX = 64  # of a filter
 
 
@@ -86,4 +87,5 @@ def partition_key_of(stream: str, key: Key) -> str:
 
 def _key_of(stream: str) -> str:
     """The partition key that a stream id gives: the version 5 UUID of its hash tag, or of the whole id."""
-    return str(uuid.uuid5(_NAMESPACE, hash_tag(stream)))
+    digest = hashlib.sha1(_NAMESPACE + hash_tag(stream).encode(), usedforsecurity=False).digest()
+    return uuid_of(digest[:16], version=5)
