@@ -30,6 +30,7 @@ _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _FLOAT_ERROR = 0.5e-6  # a smaller difference between two times comes from floating point
 _BYTES = (bytes, bytearray, memoryview)
 is_canonical = re.compile(r"[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}").fullmatch
+_HASH_TAG = re.compile(r"\{([^}]*)\}")
 _IMMUTABLE = frozenset([str, int, float, bool, type(None), bytes])
 
 
@@ -235,6 +236,8 @@ def listed(events: Iterable[New]) -> list[New]:
 
 def fixed(event: New) -> New:
     """A copy that shares nothing that the caller could change. The data of a typed event is a copy already."""
+    if event._type is not None and event.metadata is None and event.tags == ():
+        return event
     data = copied(event.data) if event._type is None else event.data
     tags = event.tags if isinstance(event.tags, str) else texts("tags", event.tags)
     return changed(event, data=data, metadata=copied(event.metadata), tags=tags)
@@ -282,15 +285,17 @@ def texts(what: str, values: Iterable[str] | None) -> tuple[str, ...]:
 
 def hash_tag(stream: str) -> str:
     """The part of a stream id that decides its partition: what stands in its first braces, or else the whole id."""
-    tag = re.search(r"\{([^}]*)\}", stream)
+    tag = _HASH_TAG.search(stream)
     return (tag and tag[1]) or stream
 
 
 def named(event: New) -> New:
     """The event with an id, so that it can be sent again, and with the bytes of its data and its metadata."""
-    id = str(event.id) if event.id else uuid_of(os.urandom(16), version=4)
-    data, metadata = _bytes_of(event.data), _bytes_of(metadata_of(event))
-    return changed(event, id=id, tags=texts("tags", event.tags), data=data, metadata=metadata, schema=None)
+    fields = event.__dict__.copy()
+    fields["id"] = str(event.id) if event.id else uuid_of(os.urandom(16), 4)
+    fields["data"], fields["metadata"] = _bytes_of(event.data), _bytes_of(metadata_of(event))
+    fields["tags"], fields["schema"] = texts("tags", event.tags), None
+    return new_with(fields)
 
 
 def canonical(id: object) -> str:
