@@ -35,11 +35,15 @@ export function bytesOf(value: unknown, name = 'value', onChange?: OnChange): st
 
 const depthMax = 32; // a deeper value may have a cycle, which JSON.stringify reports
 
+/** Before Node.js 22, an iterator such as `set.values()` has no class, and only its tag tells it from an object. */
+const isOnlyFields = (value: unknown): value is Record<string, unknown> =>
+  isPlain(value) && !('toJSON' in value) && !(Symbol.toStringTag in value);
+
 /** Whether JSON.stringify keeps all of a value. It is several times as fast without a replacer. */
 function isPlainJson(value: unknown, depth: number): boolean {
   if (typeof value === 'number') return Math.abs(value) <= Number.MAX_SAFE_INTEGER;
   if (typeof value === 'string' || typeof value === 'boolean' || value === null || value === undefined) return true;
-  if (!isPlain(value) || 'toJSON' in value || depth === depthMax) return false;
+  if (!isOnlyFields(value) || depth === depthMax) return false;
   if (Array.isArray(value)) {
     for (const part of value) if (!isPlainJson(part, depth + 1)) return false;
     return true;
@@ -55,7 +59,7 @@ function isPlainJson(value: unknown, depth: number): boolean {
 export function jsonCopyOf(value: unknown, depth = 0): unknown {
   if (typeof value === 'number') return Math.abs(value) <= Number.MAX_SAFE_INTEGER ? value + 0 : undefined; // no -0
   if (typeof value === 'string' || typeof value === 'boolean' || value === null) return value;
-  if (!isPlain(value) || 'toJSON' in value || depth === depthMax) return undefined;
+  if (!isOnlyFields(value) || depth === depthMax) return undefined;
   if (Array.isArray(value)) {
     const parts: unknown[] = [];
     for (const part of value) parts.push(jsonCopyOf(part, depth + 1));

@@ -14,7 +14,7 @@ class Money {
 const oddValues = [
   undefined, null, NaN, -0, 2 ** 53, 1.5, 1n, '', ' a ', '1', '\ud800', true, new Date(0), new Map(), new Money(),
   [undefined], new Array(1), Object.assign([1], { more: 1 }), { toJSON: () => 1 }, { other: 1 }, Buffer.from('a'),
-  JSON.parse('{"__proto__":1}'), Object.create(null), () => 1,
+  JSON.parse('{"__proto__":1}'), Object.create(null), () => 1, new Set([1]).values(),
 ];
 
 const leaves: [z.ZodType, unknown][] = [
@@ -39,6 +39,12 @@ function sampleOf(random: (limit: number) => number, depth: number): [z.ZodType,
   const [schema, value] = pick();
   return [schema, random(8) === 0 ? oddValues[random(oddValues.length)] : value];
 }
+
+test('the quick round trip leaves an iterator to the full one, which refuses it', () => {
+  const value = { skus: new Set(['tea']).values() };
+  assert.equal(symmetricCopyOf(json<object>(), value), undefined);
+  assert.throws(() => roundTrip(json<object>(), value, 'data'), /data.skus is a Set Iterator/);
+});
 
 test('the quick round trip agrees with the full one', () => {
   const random = randomOf(1);

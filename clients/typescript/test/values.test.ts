@@ -144,6 +144,7 @@ test('what JSON has no place for', async (t) => {
     [{ price: NaN }, 'data.price is NaN'],
     [NaN, 'data is NaN'],
     [new Set([1]), 'data is a Set'],
+    [{ skus: new Set(['tea']).values() }, 'data.skus is a Set Iterator'],
     [{ lines: [{ price: 1 }, { 'net price': Infinity }] }, 'data.lines[1].? is Infinity'],
     [{ first: { sum: 1 }, then: [shared] }, 'data.then[0].sum is -Infinity'],
     [{ at: new Date('yesterday') }, 'data.at is an invalid Date'],
