@@ -1,8 +1,9 @@
 /** PostgreSQL as the database of read models. The package imports no driver: the types describe what it calls. */
 import { isThenable, type Database, type Session, type Steps } from './database.js';
 import { refusal } from './errors.js';
+import { PgSender } from './pg-sender.js';
 import { PoolWatch, type PgClient, type PgPool } from './pool-watch.js';
-import { fixedForPostgres, type Sender } from './queue.js';
+import type { Sender } from './queue.js';
 import { SilenceWatch } from './silence-watch.js';
 import { transactionPool, type Query } from './transaction-pool.js';
 
@@ -13,8 +14,8 @@ const ignore = (): void => {};
 /**
  * A `Pool` of node-postgres. Handlers get the `query` of the connection that has the transaction. Give the model a
  * small pool of its own, because requests that call `wait` could hold all connections of a shared one. The model
- * notices a connection that has fallen silent, as after a failover, so the pool needs no time limits. With the
- * pool's option `pipeline: true`, the statements of a `queued` projection share their round trips.
+ * notices a connection that has fallen silent, as after a failover, so the pool needs no time limits. From
+ * node-postgres 8.23 on, the statements of a `queued` projection share their round trips.
  */
 export function postgres<Pool extends AnyPool>(pool: Pool): Database<Pick<Pool, 'query'>>;
 /**
@@ -58,6 +59,7 @@ class PgSession<Sql> implements Session<Sql> {
   readonly #watch: SilenceWatch;
   readonly #makeSql: (query: Query) => Sql;
   #sql: Sql | undefined;
+  #sender: PgSender | undefined;
   isOver = false; // for handlers
   hasFailed = false; // the last statement, so the connection may still be in a transaction
 
@@ -72,43 +74,23 @@ class PgSession<Sql> implements Session<Sql> {
     return (this.#sql ??= this.#makeSql(this.#query));
   }
 
+  /** A handler may keep the connection, and queue further statements. These must run before its next query. */
   readonly #query = (...args: unknown[]): unknown => {
+    if (!this.#sender || !givesPromise(args)) return this.#run(args);
+    return this.#watch.expect(this.#sender.send().then(() => this.#run(args)));
+  };
+
+  #run(args: unknown[]): unknown {
     if (this.isOver) {
       throw refusal('the transaction of this handler has ended: await each statement before the handler returns');
     }
     const result = this.#client.query(...args);
     return isThenable(result) ? this.#watch.expect(result) : result;
-  };
-
-  makeSender(): Sender {
-    const waiting: object[] = [];
-    let sent = Promise.resolve();
-    return {
-      add: ({ name, text }, values) => waiting.push({ name, text, values: values.map(fixedForPostgres) }),
-      send: () => {
-        const statements = waiting.splice(0);
-        sent = sent.then(() => this.#sendAll(statements));
-        return sent;
-      },
-    };
   }
 
-  async #sendAll(statements: object[]): Promise<void> {
-    if (!this.#client.pipeline) {
-      for (const statement of statements) await this.#query(statement);
-      return;
-    }
-    const stream = this.#client.connection?.stream;
-    const results: unknown[] = [];
-    stream?.cork?.(); // for one write
-    try {
-      for (const statement of statements) results.push(this.#query(statement));
-    } finally {
-      stream?.uncork?.();
-    }
-    // The statements after one that fails only say that the transaction is aborted.
-    const failure = (await Promise.allSettled(results)).find((result) => result.status === 'rejected');
-    if (failure) throw failure.reason;
+  makeSender(): Sender {
+    this.#sender = new PgSender(this.#client, (statement) => this.#run([statement]));
+    return this.#sender;
   }
 
   async execute(statement: string): Promise<number | null> {
@@ -138,6 +120,10 @@ class PgSession<Sql> implements Session<Sql> {
     }
   }
 }
+
+/** The driver returns no promise for a callback, or for an object that sends itself, such as a cursor. */
+const givesPromise = (args: unknown[]): boolean =>
+  typeof args.at(-1) !== 'function' && (args[0] as { submit?: unknown } | undefined)?.submit === undefined;
 
 async function awaiting<Result>(steps: Steps<Result>): Promise<Result> {
   let step = steps.next();

@@ -105,7 +105,7 @@ export function projection<Sql>(
 
 /**
  * Lets the cases of a `projection` queue their statements, so that a batch takes few round trips. Each case gets a
- * `Queue` in place of the connection. For PostgreSQL, give the pool the option `pipeline: true`.
+ * `Queue` in place of the connection.
  */
 export function queued<Sql>(
   cases: { query: Query; apply: (queue: Queue<Sql>, e: Event) => unknown; onForgotten: OnForgotten<Queue<Sql>> },

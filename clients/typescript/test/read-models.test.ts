@@ -34,20 +34,21 @@ test('a statement that a handler does not await is not committed', async (t) => 
   assert.throws(() => postgres({ query } as typeof pool), /takes a Pool/);
 });
 
-for (const pipeline of [false, true]) {
-  test(`a queue keeps its values, and ${pipeline ? 'uses the' : 'needs no'} pipeline of the driver`, async (t) => {
+for (const pipeline of [undefined, false, true]) {
+  test(`a queue keeps its values, and uses a pipeline if the driver has one: ${pipeline}`, async (t) => {
     warningsOf(t);
     const sent: unknown[] = [];
     let [open, mostOpen] = [0, 0];
-    const query = async (statement: string | { values: unknown[] }) => {
+    const query = async (statement: string | { values: unknown[] }): Promise<object> => {
       if (typeof statement !== 'string') sent.push(statement.values);
+      assert.ok(open === 0 || client.pipeline);
       open++;
       mostOpen = Math.max(mostOpen, open);
       await setImmediate();
       open--;
       return { rowCount: 1, rows: [] };
     };
-    const client = Object.assign(new EventEmitter(), { query, pipeline, release() {} });
+    const client = Object.assign(new EventEmitter(), { query, pipeline, connection: {}, release() {} });
     const pool = { totalCount: 0, query, connect: () => Promise.resolve(client) };
     let kept: Queue<unknown> | undefined;
     const cases = projection<Queue<unknown>>(['a'], ignore(Forgotten), on(eventType('One', json<object>()), (sql) => {
@@ -63,10 +64,30 @@ for (const pipeline of [false, true]) {
     }));
     await (await withOneEvent(t)).readModel('m', postgres(pool), queued(cases)).catchUp();
     assert.deepEqual(sent, [[new Date(0), Buffer.from('a'), [[1]], '{"n":1}', 1], []]);
-    assert.equal(mostOpen, pipeline ? 2 : 1);
+    assert.deepEqual([mostOpen, client.pipeline], [pipeline === undefined ? 1 : 2, pipeline]);
     assert.throws(() => kept!.queue('late'), /has ended/);
   });
 }
+
+test('a query on a kept connection runs after the statements that were queued before it', async (t) => {
+  warningsOf(t);
+  const sent: string[] = [];
+  const query = (statement: string | { text: string }) => {
+    sent.push(typeof statement === 'string' ? statement : statement.text);
+    return setImmediate({ rowCount: 1, rows: [] });
+  };
+  const client = Object.assign(new EventEmitter(), { query, release() {} });
+  const pool = { totalCount: 0, query, connect: () => Promise.resolve(client) };
+  const One = eventType('One', json<object>());
+  const cases = projection<Queue<Pick<typeof pool, 'query'>>>(['a'], ignore(Forgotten), on(One, async (sql) => {
+    const connection = await sql.connection();
+    sql.queue('step 1');
+    await Promise.all([connection.query('step 2'), connection.query('step 3')]);
+    sql.queue('step 4');
+  }));
+  await (await withOneEvent(t)).readModel('m', postgres(pool), queued(cases)).catchUp();
+  assert.deepEqual(sent.filter((text) => text.startsWith('step')), ['step 1', 'step 2', 'step 3', 'step 4']);
+});
 
 test('the queue of slow handlers is sent while they run', async (t) => {
   warningsOf(t);

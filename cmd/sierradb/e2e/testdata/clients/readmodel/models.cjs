@@ -10,7 +10,7 @@ const [databases, models] = [new Map(), new Map()];
 let db;
 
 function open(url) {
-  const options = { connectionString: url, max: 3, pipeline: true };
+  const options = { connectionString: url, max: 3 };
   if (!blocks) return new (require('pg').Pool)(options).on('error', console.error);
   const file = new (require('node-sqlite3-wasm').Database)(url); // it needs no compiler, and runs on Node.js 20
   file.exec('PRAGMA busy_timeout = 60000');
