@@ -1,6 +1,6 @@
 /** Decides when a worker reads, and which of its jobs it starts or gives back. */
 import { stateOf, type Ask, type Dealt } from './groups.js';
-import { Leases, type Delivery, type Held } from './leases.js';
+import { Leases, type Delivery, type Held, type Next } from './leases.js';
 import type { Word } from './link.js';
 import type { Mistakes } from './mistakes.js';
 import { Later } from './outcome.js';
@@ -157,7 +157,7 @@ export class Dispatcher {
         await this.#client.ask('EGACK', this.#plan.group, job.event.receipt); // the job keeps its slot and its stream
         this.#leases.drop([job]);
       } else if (outcome === undefined) {
-        this.#leases.acknowledge(job, !this.#waiting.some(({ stream }) => stream === job.stream));
+        this.#leases.acknowledge(job, this.#nextAfter(job));
         if (this.#leases.isLate) await this.#leases.send();
       } else if (!(outcome instanceof Later)) {
         await this.#report(job, 'EGFAIL', job.event.receipt, ...outcome);
@@ -172,6 +172,11 @@ export class Dispatcher {
       this.#running.delete(job.stream);
       if (this.#alone === job) this.#alone = undefined;
     }
+  }
+
+  #nextAfter(job: Held): Next {
+    if (this.#waiting.some(({ stream }) => stream === job.stream)) return 'same stream';
+    return this.#waiting.some(({ stream }) => !this.#running.has(stream)) ? 'other stream' : 'nothing';
   }
 
   /** Ends the worker, whose closed connection then costs the job a try. */

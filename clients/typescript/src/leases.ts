@@ -8,12 +8,16 @@ import { clearTimeout, setImmediate, setTimeout } from './timers.js';
 export type Delivery = { events: Dealt[]; close: () => void };
 
 const ackEvery = 100; // milliseconds for which acknowledgements are gathered while their streams have further jobs
+const lastAckEvery = 10; // the same while only other streams have some
 
 /**
  * What the jobs of one read share. `open` counts those that the worker holds. They have one time of arrival, because a
  * stream's queue must go back as a whole: the release of a job ends the lease of the later ones, too.
  */
 type Reply = { readonly received: number; open: number; close: () => void };
+
+/** What the worker can start when a job has ended. */
+export type Next = 'same stream' | 'other stream' | 'nothing';
 
 type Renewal = { timeout_ms: number; receipts: Buffer[]; tries?: number };
 
@@ -87,6 +91,7 @@ export class Leases {
   #sent = performance.now();
   #isDue = false; // something must be sent without delay
   #timer: NodeJS.Timeout | undefined;
+  #briefTimer: NodeJS.Timeout | undefined;
 
   /** `onSent` is called after each batch of acknowledgements and releases, and `onError` if a batch fails for good. */
   constructor(
@@ -129,11 +134,15 @@ export class Leases {
     }
   }
 
-  /** The last job of a stream is acknowledged without delay, because the server holds back the next one until then. */
-  acknowledge(job: Held, isLast: boolean): void {
+  /**
+   * The server holds back the next job of a stream until the last one that the worker had is acknowledged. So that
+   * acknowledgement waits only briefly, and only if the worker has something else to do.
+   */
+  acknowledge(job: Held, next: Next): void {
     this.#done.push(job);
-    if (isLast) this.#sendSoon();
-    else this.#timer ??= setTimeout(() => this.#sendSoon(), ackEvery);
+    if (next === 'nothing') this.#sendSoon();
+    else if (next === 'same stream') this.#timer ??= setTimeout(() => this.#sendSoon(), ackEvery);
+    else this.#briefTimer ??= setTimeout(() => this.#sendSoon(), lastAckEvery);
   }
 
   /** Ends the gathering. A stream whose job has failed comes again only when its earlier jobs are acknowledged. */
@@ -189,7 +198,9 @@ export class Leases {
   async #sendBatch(): Promise<void> {
     const [done, unwanted] = [this.#done.splice(0), this.#unwanted.splice(0)];
     clearTimeout(this.#timer);
+    clearTimeout(this.#briefTimer);
     this.#timer = undefined;
+    this.#briefTimer = undefined;
     this.#isDue = false;
     try {
       if (done.length > 0) await this.ask('EGACK', this.group, ...receiptsOf(done));

@@ -39,6 +39,17 @@ test('several jobs at once', { timeout: 120_000 }, async (t) => {
   const server = await Server.start(t);
   const db = open(t, server.url);
 
+  await t.test('quick jobs of different streams share their acknowledgements', async (t) => {
+    await fill(db, 'quick', singles(200), { tries: 3 });
+    let requests = '';
+    const counted = open(t, await wire(t, server, (request) => void (requests += request.toString('latin1'))));
+    const began = performance.now();
+    await counted.work('quick', ({ stream }) => db.version(stream), { untilEnd: true });
+    const countOf = (command: string) => requests.split(command).length - 1;
+    // One may follow each read, and the others are about 10 ms apart.
+    assert.ok(countOf('EGACK') <= 2 * countOf('EGREAD') + (performance.now() - began) / 8, `${countOf('EGACK')}`);
+  });
+
   await t.test('each job is done once and in order, through failures and a stop', async () => {
     for (let seed = 1; seed <= 6; seed++) {
       const random = randomOf(seed);
