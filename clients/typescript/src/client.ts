@@ -333,8 +333,8 @@ export class SierraDB<E extends Events = Events> {
 
   /**
    * `follow` in pages of up to 1,000 events, each page with one position: the fast way to rebuild a read model. The events parse
-   * their `data` when it is first used. A page without events takes the place of `onPassed`. With `strict: false`,
-   * the events have no positions of their own, which is faster.
+   * `data` and `metadata` at their first use. A page without events takes the place of `onPassed`. With
+   * `strict: false`, the events have no positions of their own, which is faster.
    */
   pages(position?: string, what: Paging = {}): AsyncGenerator<Page<E>> {
     return this.#loop(what, (connection) => this.#pages(connection, position, what));

@@ -30,9 +30,9 @@ export const lazy = <E extends Events>(e: Undecoded, position: string): Event<E>
 
 const unparsed = Symbol();
 
-/** Parses its payload when `data` is first used. That field is an own one, so that spreading an event copies it. */
+/** Parses `data` and `metadata` at their first use. They are own fields, so that spreading an event copies them. */
 class LazyEvent {
-  static readonly #field: PropertyDescriptor = {
+  static readonly #dataField: PropertyDescriptor = {
     enumerable: true,
     configurable: true,
     get(this: LazyEvent) {
@@ -44,11 +44,26 @@ class LazyEvent {
     },
   };
 
+  static readonly #metadataField: PropertyDescriptor = {
+    enumerable: true,
+    configurable: true,
+    get(this: LazyEvent) {
+      if (this.#metadata === unparsed) this.#metadata = valueOf(this.#rawMetadata);
+      return this.#metadata;
+    },
+    set(this: LazyEvent, metadata: unknown) {
+      this.#metadata = metadata;
+    },
+  };
+
   readonly #payload: Buffer;
+  readonly #rawMetadata: Buffer;
   #data: unknown = unparsed;
+  #metadata: unknown = unparsed;
 
   constructor(e: Undecoded, position: string) {
     this.#payload = e.payload;
+    this.#rawMetadata = e.rawMetadata;
     const self = this as unknown as Event;
     self.more = false;
     self.id = e.id;
@@ -56,9 +71,10 @@ class LazyEvent {
     self.name = e.name;
     self.version = e.version;
     self.time = e.time;
-    Object.defineProperty(this, 'data', LazyEvent.#field);
+    Object.defineProperty(this, 'data', LazyEvent.#dataField);
     self.payload = e.payload;
-    self.metadata = valueOf(e.rawMetadata);
+    if (e.rawMetadata.length > 0) Object.defineProperty(this, 'metadata', LazyEvent.#metadataField);
+    else self.metadata = undefined;
     self.rawMetadata = e.rawMetadata;
     if (e.commitTime) self.commitTime = e.commitTime;
     if (e.tags) self.tags = e.tags;

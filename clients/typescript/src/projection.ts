@@ -3,7 +3,7 @@ import { types } from 'node:util';
 import { fingerprint, sourceOf } from './aggregate.js';
 import { isThenable, mustBlock, type Session, type Steps } from './database.js';
 import type { Duration } from './duration.js';
-import type { Event, Events, Undecoded } from './event.js';
+import { decoded, type Event, type Events, type Undecoded } from './event.js';
 import { ERASED, FORGOTTEN } from './forget.js';
 import type { Word } from './link.js';
 import { refuse, type Mistakes } from './mistakes.js';
@@ -158,6 +158,8 @@ export class Projector {
     const hasCases = this.isExhaustive || fingerprint in (apply ?? applyBatch!);
     const takesForNotice = onForgotten !== undefined || hasCases; // also a case that ignores it
     const events = batch.filter(this.selects);
+    // A case reads the data and the schema of each event, and getters would only slow that.
+    const forHandler = (e: Undecoded) => (hasCases ? decoded(copyOf(e)) : lazy(copyOf(e), e.position));
     for (let i = 0, next = 1; i < events.length; i = next++) {
       const first = events[i]!;
       const each = handlerOf(first);
@@ -176,9 +178,9 @@ export class Projector {
 }
 
 /** A copy that a handler may change, since a retry needs the event as it is stored. */
-function forHandler(e: Undecoded): Event {
+function copyOf(e: Undecoded): Undecoded {
   const rawMetadata = e.rawMetadata.length > 0 ? Buffer.from(e.rawMetadata) : e.rawMetadata;
   const [time, commitTime, due] = [new Date(e.time), e.commitTime && new Date(e.commitTime), e.due && new Date(e.due)];
   const tags = e.tags?.slice();
-  return lazy({ ...e, time, commitTime, due, payload: Buffer.from(e.payload), rawMetadata, tags }, e.position);
+  return { ...e, time, commitTime, due, payload: Buffer.from(e.payload), rawMetadata, tags };
 }

@@ -34,6 +34,18 @@ test('packed pages have the events that get returns', async (t) => {
   assert.deepEqual(placed.map((e) => e.position), followed.map((e) => e.position));
 });
 
+test('a page parses metadata at its first use, and once', async (t) => {
+  const db = client(t, (await Server.start(t)).url);
+  await db.append('a', 'One', null, { metadata: { by: 'Ada' } });
+  const parse = t.mock.method(JSON, 'parse');
+  const parsed = () => parse.mock.calls.filter((call) => call.arguments[0].includes('Ada')).length;
+  const [e] = (await list(db.pages('', { untilEnd: true }))).flatMap((page) => page.events);
+  assert.equal(parsed(), 0);
+  assert.deepEqual([e!.metadata, { ...e }.metadata, parsed()], [{ by: 'Ada' }, { by: 'Ada' }, 1]);
+  e!.metadata = undefined;
+  assert.equal(e!.metadata, undefined);
+});
+
 const history = new Aggregate<Event[]>({ initial: [], evolve: (events, e) => [...events, e] });
 
 test('loads and reads have the events of a scan', async (t) => {
