@@ -55,9 +55,15 @@ function spliced(
   object: Buffer | undefined, own: Record<string, unknown>, { id, correlation, trace, requestHash }: Lineage,
 ): string | Buffer {
   const span = 'traceparent' in own ? undefined : trace; // a state belongs to its parent
-  const wanted = { $correlationId: correlation, $causationId: id, $requestHash: requestHash, traceparent: span?.traceparent, tracestate: span?.tracestate };
-  const added = Object.entries(wanted).filter(([name, value]) => value && !(name in own));
-  const fields = added.map(([name, value]) => `"${name}":${quoted(value!)}`);
+  const fields: string[] = [];
+  const add = (name: string, value: string | undefined) => {
+    if (value && !(name in own)) fields.push(`"${name}":${quoted(value)}`);
+  };
+  add('$correlationId', correlation);
+  add('$causationId', id);
+  add('$requestHash', requestHash);
+  add('traceparent', span?.traceparent);
+  add('tracestate', span?.tracestate);
   return object ? withFields(object, own, fields) : `{${fields.join()}}`;
 }
 

@@ -232,7 +232,8 @@ export class Once<E extends Events = Events> {
 
   #writer({ target, how }: Call): Writer {
     const requestHash = hashOf(this.id, target, this.#content);
-    return { ...this.#client, asEffects: (events) => events.map((e, n) => this.#asEffect(e, n, how, requestHash)) };
+    const asEffects = (events: Prepared[]) => events.map((e, n) => this.#asEffect(e, n, how, requestHash));
+    return { asEffects, ...this.#client }; // V8 is slow to add a field after a spread
   }
 
   #asEffect(e: Prepared, n: number, how: Strictness, requestHash: string | undefined): Prepared {
@@ -248,7 +249,8 @@ export class Once<E extends Events = Events> {
     if (n === 0 && requestHash && requestHashIn(added.metadata) !== requestHash) {
       throw new SierraError("INVALIDARG withContent can't store its hash: give the first event metadata that is a JSON object without $requestHash, or none");
     }
-    return Object.assign({ ...e }, added, { id: n === 0 ? this.id : this.#cause.idOf(this.#step, n) });
+    const id = n === 0 ? this.id : this.#cause.idOf(this.#step, n);
+    return { ...e, metadata: added.metadata, tags: added.tags, id };
   }
 }
 

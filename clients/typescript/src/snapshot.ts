@@ -10,7 +10,7 @@ import type { Anchor, Source } from './history.js';
 import type { Word } from './link.js';
 import type { Mistakes } from './mistakes.js';
 import { appendNotice } from './notice.js';
-import { hasHashTag, keyOf } from './selection.js';
+import { hasHashTag } from './selection.js';
 import { checkShape, isCopyOf } from './state.js';
 import { appendOne } from './transaction.js';
 import { bytesOf, fieldsOf, quoted, valueOf } from './values.js';
@@ -39,7 +39,7 @@ const streamIdMax = 255; // bytes
 const streamOf = ({ stream }: Source): string => (hasHashTag(stream) ? `snapshot-${stream}` : `snapshot-{${stream}}`);
 
 // With one key, no restore leaves a snapshot ahead of its events.
-const partitionKeyOf = ({ stream, partitionKey }: Source): string => partitionKey || keyOf(stream);
+const partitionKeyOf = ({ stream, partitionKey }: Source): string => partitionKey || `{${stream}}`;
 const keyWords = (source: Source): Word[] => ['PARTITION_KEY', partitionKeyOf(source)];
 
 /** The revision as it is stored. A state that may lack deleted events must not reach an aggregate that refuses those. */

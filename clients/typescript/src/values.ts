@@ -125,10 +125,12 @@ export function valueOf(bytes: Buffer): unknown {
   }
 }
 
+const sixteenDigits = new RegExp('\\d'.repeat(16)); // V8 searches faster for this than for \d{16}
+
 /** JSON.parse with bigints. */
 export function parse(text: string): unknown {
   const rounded: unknown = JSON.parse(text);
-  const exact = /\d{16}/.test(text) ? withMarks(text) : text;
+  const exact = sixteenDigits.test(text) ? withMarks(text) : text;
   return exact === text ? rounded : revived(JSON.parse(exact));
 }
 
