@@ -43,7 +43,10 @@ export const getSierraDBEventStore = (db: SierraDB, options: SierraDBEventStoreO
 /** An event of the client, such as one of `follow`, as Emmett's handlers take it. */
 export function toReadEvent<E extends Event = Event>(e: Stored): SierraDBReadEvent<E> {
   const metadata = parsed(e.rawMetadata, e.metadata);
-  return recorded<E>({ type: e.name, data: parsed(e.payload, e.data) ?? {}, metadata: Buffer.isBuffer(metadata) || Array.isArray(metadata) ? {} : metadata }, e.stream, e.id, e.version);
+  const own = Buffer.isBuffer(metadata) || Array.isArray(metadata) ? undefined : metadata;
+  const data = parsed(e.payload, e.data) ?? {};
+  const read = { type: e.name, data, metadata: metadataOf(own, e.stream, e.id, e.version), kind: 'Event' };
+  return read as SierraDBReadEvent<E>;
 }
 
 export class SierraDBEventStore implements EventStore<SierraDBReadEventMetadata> {
@@ -167,8 +170,13 @@ const isDeletion = (e: Message): boolean =>
 type Message = { type: string; data: unknown; metadata?: unknown };
 
 function recorded<E extends Event>(e: Message, streamName: string, messageId: string, version: number): SierraDBReadEvent<E> {
-  const own = typeof e.metadata === 'object' ? e.metadata : {};
-  return { ...e, kind: 'Event', metadata: { ...own, streamName, messageId, streamPosition: BigInt(version + 1) } } as SierraDBReadEvent<E>;
+  const metadata = metadataOf(e.metadata, streamName, messageId, version);
+  return { ...e, kind: 'Event', metadata } as SierraDBReadEvent<E>;
+}
+
+function metadataOf(own: unknown, streamName: string, messageId: string, version: number): SierraDBReadEventMetadata {
+  const ofStore = { streamName, messageId, streamPosition: BigInt(version + 1) };
+  return typeof own === 'object' ? { ...own, ...ofStore } : ofStore;
 }
 
 /** Without types, nobody would notice that a version is not checked. */
@@ -206,7 +214,7 @@ const isLong = (value: number): boolean => Math.abs(value) >= 1e15 && /^-?\d+$/.
 
 /** `value` is what the client has made of the bytes. Its bigints stay only if a number can't hold their digits. */
 function parsed(bytes: Buffer, value: unknown): unknown {
-  const bigints = Buffer.isBuffer(value) ? [] : bigintsIn(value);
+  const bigints = bytes.length === 0 || Buffer.isBuffer(value) ? [] : bigintsIn(value);
   const fitsNumbers = bigints.length > 0 && bigints.every((n) => String(Number(n)) === String(n));
   return fitsNumbers ? JSON.parse(bytes.toString()) : value;
 }
