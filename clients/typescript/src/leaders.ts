@@ -118,7 +118,8 @@ export class Leaders {
     this.#table = table;
     this.#drop((link, leader) => link.dead || !table.includes(leader));
     await Promise.all(this.#candidates(usual, cluster).map((address) => this.#connect(address, cluster.node)));
-    if (!isRemote.includes(true)) return 'needless';
+    // A new cluster begins with all buckets on its first nodes, and moves them within seconds.
+    if (!isRemote.includes(true)) return cluster.settled ? 'needless' : 'incomplete';
     return table.every((leader, bucket) => !isRemote[bucket] || this.#links.has(leader!)) ? 'complete' : 'incomplete';
   }
 

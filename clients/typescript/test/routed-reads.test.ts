@@ -32,6 +32,7 @@ class Node extends EventEmitter {
   address = '';
   reported = '';
   refusal: string | undefined;
+  isSettled = true; // before that, each node has both buckets
 
   constructor(readonly index: number, readonly pair: Node[]) {
     super();
@@ -61,8 +62,9 @@ class Node extends EventEmitter {
     if (words[0] === 'EAPPEND') return encoded({ stream_version: 0 });
     if (words[0] !== 'ECLUSTER') return encoded(words[1] === 'ROUTED' ? id : 'OK');
     const nodes = pair.map(({ reported }, node) => ({ node, node_id: `node-${node}`, address: reported }));
-    const buckets = pair.map((_, node) => ({ bucket: node, leader: node, replicas: [{ node }] }));
-    return encoded({ node: index, nodes, buckets, waiting: [] });
+    const replicasOf = (node: number) => (this.isSettled ? [{ node }] : nodes);
+    const buckets = pair.map((_, node) => ({ bucket: node, leader: node, replicas: replicasOf(node) }));
+    return encoded({ node: index, nodes, buckets, settled: Number(this.isSettled), waiting: [] });
   }
 }
 
@@ -114,6 +116,18 @@ test('no state is asked for with routeReads: false, or of the previous release',
   usual.version = '0.11.0';
   await assertNotRouted(connect(t, usual.address));
   assert.ok(!usual.commands.includes('ECLUSTER STATE'));
+});
+
+test('reads are routed soon after a new cluster has moved its buckets', limited, async (t) => {
+  const [usual] = await startPair(t);
+  let now = performance.now();
+  t.mock.method(performance, 'now', () => now);
+  usual.isSettled = false;
+  const db = connect(t, usual.address);
+  await assertNotRouted(db);
+  usual.isSettled = true;
+  now += 2001;
+  await routing(db);
 });
 
 const troubles = { TOONEW: '-TOONEW ask node 0\r\n', UNAVAILABLE: '-UNAVAILABLE no quorum\r\n', silence: '' };
