@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"strconv"
 
 	"sierradb/core/actor"
@@ -196,9 +197,13 @@ func (w *runner) chainAfterRoutedRead(s skew) {
 	writer.Wake(0)
 	w.RunUntil(w.Sched.Now()+w.Knobs.ChainLag, func() bool { return cause.Append.Landed != nil })
 
-	words := world.Choose(w.Rand,
-		[]string{"EREAD", stream, "FROM", "0"}, []string{"ESCAN", stream, "-", "+"}, []string{"ESVER", stream})
-	if w.ask(reader, g.Understood(words[0], words[1:]...)).Code() == "TOONEW" {
+	// Each kind of read finds its tick in its own way, so the reader tries them all before it turns to its usual node.
+	reads := [][]string{{"ESVER", stream}, {"EREAD", stream, "FROM", "0"}, {"ESCAN", stream, "-", "+"}}
+	isAnswered := func(words []string) bool {
+		return w.ask(reader, g.Understood(words[0], words[1:]...)).Code() != "TOONEW"
+	}
+	if !slices.ContainsFunc(reads, isAnswered) {
+		words := world.Choose(w.Rand, reads...)
 		w.ask(other, other.Gen.Understood(words[0], words[1:]...))
 	}
 	w.appendIn(other, s.effect, "fast-")
