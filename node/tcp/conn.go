@@ -86,7 +86,7 @@ func (c *conn) read(first []byte) {
 func (c *conn) readPlain(first []byte) error {
 	slab, size := first[:cap(first)], slabMin
 	for n, err := len(first), error(nil); ; n, err = c.raw.Read(slab) {
-		c.input(slab[:n], n == len(slab) || n >= loop.ReadMax)
+		c.input(slab[:n], n == size || c.isLong(n)) // to fill the rest of a slab shows nothing
 		if err != nil {
 			return err
 		}

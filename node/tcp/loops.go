@@ -86,7 +86,13 @@ func (c *conn) Take(p []byte) {
 		c.takeRecords(p)
 		return
 	}
-	c.inputOnLoop(p, len(p) == loop.ReadMax)
+	c.inputOnLoop(p, c.isLong(len(p)))
+}
+
+// isLong reports whether a read of n bytes shows a pipeline that is too long for the connection's loop.
+func (c *conn) isLong(n int) bool {
+	socket := c.Socket()
+	return n >= loop.ReadMax && socket != nil && n >= socket.Loop().ReadLimit()
 }
 
 // inputOnLoop is input for a loop. It need not wait in admit: Wants has found room, and the only other reader sleeps.

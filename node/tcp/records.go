@@ -112,7 +112,7 @@ func (c *conn) readRecords(first []byte) error {
 	buffer := make([]byte, slabMin)
 	for n, err := 0, error(nil); ; n, err = c.raw.Read(buffer) {
 		text, ended := c.records.decrypt(buffer[:n])
-		c.input(text, n == len(buffer) || max(n, len(text)) >= loop.ReadMax)
+		c.input(text, n == len(buffer) || c.isLong(max(n, len(text))))
 		if c.records.hasOutput() {
 			c.writeRecords(nil, loop.Turn{}) // a failure closes the socket, which ends the next read
 		}
@@ -132,7 +132,7 @@ func (c *conn) readRecords(first []byte) error {
 // Further input goes to readRecords, which waits for the socket, so that such answers can't pile up.
 func (c *conn) takeRecords(input []byte) {
 	text, ended := c.records.decrypt(input)
-	c.inputOnLoop(text, max(len(input), len(text)) >= loop.ReadMax || c.records.hasOutput())
+	c.inputOnLoop(text, c.isLong(max(len(input), len(text))) || c.records.hasOutput())
 	if ended != nil {
 		c.raw.SetReadDeadline(time.Now()) // wakes readRecords
 	}

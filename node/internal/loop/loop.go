@@ -18,8 +18,12 @@ import (
 // A Task is work for a loop.
 type Task interface{ Run(Turn) }
 
-// ReadMax is the most bytes that a loop reads from a socket before the others have their turn.
-const ReadMax = 8 << 10
+const (
+	// ReadMax is the most bytes that a loop reads from a socket while other tasks wait.
+	ReadMax = 8 << 10
+	// idleReadMax is the same while none does. The appends of a client's pipeline share their sync if one read has all.
+	idleReadMax = 32 << 10
+)
 
 // A Taker takes the input of a [Socket] on its loop. Neither method may block.
 type Taker interface {
@@ -116,6 +120,14 @@ func (l *Loop) Idle() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.idle()
+}
+
+// ReadLimit returns how many bytes the loop would read from a socket now.
+func (l *Loop) ReadLimit() int {
+	if l.Idle() {
+		return idleReadMax
+	}
+	return ReadMax
 }
 
 func (l *Loop) idle() bool {

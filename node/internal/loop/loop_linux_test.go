@@ -209,6 +209,33 @@ type choosy struct {
 func (c *choosy) Wants() bool   { c.asked++; return c.asked%2 == 1 }
 func (c *choosy) Take(p []byte) { c.got <- p }
 
+// greedy wants all input.
+type greedy struct{ sizes []int }
+
+func (g *greedy) Wants() bool   { return true }
+func (g *greedy) Take(p []byte) { g.sizes = append(g.sizes, len(p)) }
+
+// The test calls ready by hand, since a running loop would take the waiting task away.
+func TestSocket_ReadsLessWhileTasksWait(t *testing.T) {
+	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_NONBLOCK, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Close(fds[0])
+	defer unix.Close(fds[1])
+	if _, err := unix.Write(fds[1], make([]byte, 2*idleReadMax)); err != nil {
+		t.Fatal(err)
+	}
+	l, taker, scratch := &Loop{users: 1}, new(greedy), make([]byte, idleReadMax)
+	s := &Socket{loop: l, fd: fds[0], watched: unix.EPOLLIN, taker: taker}
+	s.ready(unix.EPOLLIN, scratch)
+	l.Post(taskFunc(func(Turn) {}), Soon)
+	s.ready(unix.EPOLLIN, scratch)
+	if want := []int{idleReadMax, ReadMax}; !slices.Equal(taker.sizes, want) {
+		t.Errorf("the loop has read %v bytes, want %v", taker.sizes, want)
+	}
+}
+
 func TestSocket_InputGoesToTakerOrReader(t *testing.T) {
 	s, other := pair(t)
 	taker, read := &choosy{got: make(chan []byte, 1)}, make(chan []byte)

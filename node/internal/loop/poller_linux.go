@@ -32,7 +32,7 @@ type poller struct {
 	// These belong to the goroutine that has the loop.
 	events    [256]unix.EpollEvent
 	ready     []unix.EpollEvent
-	scratch   [ReadMax]byte
+	scratch   [idleReadMax]byte
 	brisk     int       // short waits in a row
 	scheduled time.Time // when it last came back from Go's scheduler
 }

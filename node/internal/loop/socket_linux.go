@@ -133,7 +133,7 @@ func (s *Socket) ready(events uint32, scratch []byte) {
 		s.postReader()
 	}
 	if events&unix.EPOLLIN != 0 && taker != nil && taker.Wants() {
-		n = s.read(scratch)
+		n = s.read(scratch[:s.loop.ReadLimit()])
 		if s.ended == nil {
 			events &^= unix.EPOLLIN
 		}
