@@ -126,8 +126,7 @@ func (c *emappend) Parse(a *Args) error {
 		a.unpackNext(&rest)
 		a.NextGroup()
 		c.refuseKeyword(a, first)
-		ev := event.NewEvent{Stream: a.Stream(), Name: a.Name()}
-		a.LivesThere(ev.Stream)
+		ev := c.beginEvent(a)
 		hasExpected := false
 		for c.option(a, &ev) {
 			if a.Keyword == "PARTITION_KEY" {
@@ -151,6 +150,17 @@ func (c *emappend) Parse(a *Args) error {
 	}
 	c.req.Transaction.Events = c.events
 	return a.End()
+}
+
+// beginEvent reads the stream and the name of an event. Most transactions have one stream, which is checked only once.
+func (c *emappend) beginEvent(a *Args) event.NewEvent {
+	if n := len(c.events); n > 0 && a.More() && string(a.words[a.next]) == c.events[n-1].Stream {
+		a.next++
+		return event.NewEvent{Stream: c.events[n-1].Stream, Name: a.Name()}
+	}
+	ev := event.NewEvent{Stream: a.Stream(), Name: a.Name()}
+	a.LivesThere(ev.Stream)
+	return ev
 }
 
 // lacksMemory reports that Parse has only counted some events. The session then borrows for all, and parses again.
@@ -214,6 +224,9 @@ var misplacedKeywords = []struct{ word, remedy string }{
 func (c *emappend) checkStreams(call *Call) error {
 	for i := range c.events {
 		stream := c.events[i].Stream
+		if i > 0 && stream == c.events[i-1].Stream {
+			continue
+		}
 		for _, k := range misplacedKeywords {
 			isKeyword := len(stream) == len(k.word) && strings.EqualFold(stream, k.word)
 			if !isKeyword || route.HomeOf(stream) == c.req.Transaction.Key {

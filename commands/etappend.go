@@ -150,6 +150,9 @@ func (c *emappend) refuseKeyword(a *Args, first bool) {
 		return
 	}
 	w := a.words[a.next]
+	if len(w) > len("UNLESS") { // as most ids are, whose hash tags then need not be found
+		return
+	}
 	livesElsewhere := a.keyOwner != nil && route.TagOf(unsafeString(w)) != string(route.TagOf(a.keyOwner))
 	switch {
 	case !c.tagged && livesElsewhere && (clienttext.IsWord(w, "TAG") || clienttext.IsWord(w, "UNLESS")):
