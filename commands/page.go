@@ -46,7 +46,7 @@ func (b *Page) Begin(c *Call) {
 		c: c, streams: b.streams, pull: b.pull, position: b.position, dealt: b.dealt, packed: b.packed,
 		withTrimmed: b.withTrimmed, hooks: c.Env().Hooks,
 	}
-	b.packed.drop()
+	b.packed.drop(c.Env())
 	var room [headRoom]byte
 	c.state.Buf = append(append(c.state.Buf[:0], room[:]...), make([]byte, b.position)...)
 	c.state.Start = len(c.state.Buf)
@@ -101,6 +101,9 @@ func (b *Page) Event(ev *event.Event) bool {
 	}
 	switch {
 	case b.packed.enabled:
+		if b.packed.isEmpty() {
+			b.packed.begin(c.Env())
+		}
 		c.state.Buf = b.packed.add(c.state.Buf, ev)
 		if b.packed.positions {
 			b.packed.addPosition(c.session.PositionText(&b.pull.Next))
@@ -131,7 +134,7 @@ func (b *Page) Event(ev *event.Event) bool {
 func (b *Page) End(q *event.Query) {
 	c := b.c
 	b.c = nil
-	defer b.packed.drop()
+	defer b.packed.drop(c.Env())
 	if c.Failed(q.Err) {
 		return
 	}

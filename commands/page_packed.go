@@ -2,10 +2,12 @@ package commands
 
 import (
 	"encoding/binary"
+	"slices"
 	"strconv"
 
 	"sierradb/commands/internal/encode"
 	"sierradb/commands/resp3"
+	"sierradb/core/actor"
 	"sierradb/core/event"
 )
 
@@ -53,6 +55,7 @@ type packing struct {
 	positions bool
 	columns   [columnCount][]byte
 	expected  [columnCount]int // the sizes of the columns in the previous page
+	borrowed  []byte           // the buffer in which the columns begin, or nil
 }
 
 // size returns the bytes that end will add to the reply.
@@ -67,22 +70,52 @@ func (p *packing) size() int {
 	return n
 }
 
+func (p *packing) isEmpty() bool { return len(p.columns[columnHeads]) == 0 }
+
+// borrowedMin is the size of all columns from which on they use a buffer of the runner. New memory of that size costs
+// more, since it has to be cleared and collected, and is in no cache of the processor.
+const borrowedMin = 8 << 10
+
+// begin gives each column a little more room than it had in the previous page.
+func (p *packing) begin(env *actor.Env) {
+	total := 0
+	for _, n := range p.expected {
+		total += n + n/8
+	}
+	var memory []byte
+	if total < borrowedMin {
+		memory = make([]byte, total)
+	} else {
+		p.borrowed = env.Buffer(total)
+		memory = p.borrowed[:total]
+	}
+	for i, n := range p.expected {
+		p.columns[i], memory = memory[:0:n+n/8], memory[n+n/8:]
+	}
+}
+
 // drop frees the columns.
-func (p *packing) drop() { p.columns = [columnCount][]byte{} }
+func (p *packing) drop(env *actor.Env) {
+	if p.borrowed != nil {
+		env.ReturnBuffer(p.borrowed)
+	}
+	p.columns, p.borrowed = [columnCount][]byte{}, nil
+}
 
 // add adds an event to the columns, and appends its data to b.
 func (p *packing) add(b []byte, ev *event.Event) []byte {
 	c, le := &p.columns, binary.LittleEndian
-	if c[columnHeads] == nil {
-		for i, n := range p.expected {
-			c[i] = make([]byte, 0, n+n/8)
-		}
-	}
-	h := le.AppendUint64(c[columnHeads], uint64(ev.Sequence))
-	h = le.AppendUint64(le.AppendUint64(h, uint64(ev.Version)), uint64(ev.Timestamp))
-	h = le.AppendUint32(le.AppendUint32(h, uint32(len(ev.Metadata))), uint32(len(ev.Payload)))
-	h = le.AppendUint16(le.AppendUint16(h, uint16(ev.Partition)), uint16(ev.Tags.Len()))
-	c[columnHeads] = le.AppendUint64(h, uint64(ev.CommitTime))
+	n := len(c[columnHeads])
+	c[columnHeads] = slices.Grow(c[columnHeads], packedHeadSize)[:n+packedHeadSize]
+	h := (*[packedHeadSize]byte)(c[columnHeads][n:])
+	le.PutUint64(h[0:], uint64(ev.Sequence))
+	le.PutUint64(h[8:], uint64(ev.Version))
+	le.PutUint64(h[16:], uint64(ev.Timestamp))
+	le.PutUint32(h[24:], uint32(len(ev.Metadata)))
+	le.PutUint32(h[28:], uint32(len(ev.Payload)))
+	le.PutUint16(h[32:], uint16(ev.Partition))
+	le.PutUint16(h[34:], uint16(ev.Tags.Len()))
+	le.PutUint64(h[36:], uint64(ev.CommitTime))
 
 	t := append(encode.AppendUUID(c[columnTexts], ev.ID), 0)
 	t = append(encode.AppendUUID(t, ev.Key), 0)

@@ -1,6 +1,7 @@
 package commands_test
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 
@@ -61,5 +62,35 @@ func TestPacked_ColumnsCountInReplyMax(t *testing.T) {
 	h.Settle()
 	if n := len(h.Out); n > most || n < most*3/4 || !strings.Contains(string(h.Out), "+has_more\r\n:1\r\n") {
 		t.Errorf("the reply has %d bytes and begins with %.30q, want nearly %d and has_more", n, h.Out, most)
+	}
+}
+
+// dirtyBuffers fills the memory that it lends and takes back, as another session would.
+type dirtyBuffers struct{ returned int }
+
+func (*dirtyBuffers) Get(n int) []byte { return bytes.Repeat([]byte{'?'}, n)[:0] }
+
+func (d *dirtyBuffers) Put(b []byte) {
+	d.returned++
+	copy(b[:cap(b)], bytes.Repeat([]byte{'!'}, cap(b)))
+}
+
+func TestPacked_ColumnsReturnTheirBuffer(t *testing.T) {
+	store, buffers := storeOfLongNames(t), new(dirtyBuffers)
+	plain, reusing := newHarness(t, Builtin(), store, Options{}), newHarness(t, Builtin(), store, Options{})
+	reusing.Env.Buffers = buffers
+	counts := []string{"100", "100", "200", "50", "1"} // so columns also outgrow their room, and leave some unused
+	for _, count := range counts {
+		read := sessiontest.OnWire("EPREAD", "21", "FROM", "0", "COUNT", count, "PACKED")
+		plain.Input(read)
+		plain.Settle()
+		reusing.Input(read)
+		reusing.Settle()
+	}
+	if !bytes.Equal(reusing.Out, plain.Out) {
+		t.Error("the replies depend on what other users write into the buffers")
+	}
+	if want := len(counts) - 1; buffers.returned != want { // the size of the first page is not known in advance
+		t.Errorf("%d buffers were returned, want %d", buffers.returned, want)
 	}
 }

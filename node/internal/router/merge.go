@@ -221,9 +221,12 @@ func (m *merge) deliver(c *bucketCursor, h *reader) bool {
 	sub, f := m.sub, &c.fetch.Events[c.delivered]
 	source := c.source(f.Source)
 	behind := f.Position.Place(h.crc)
-	isReported, err := sub.reports(c, h, behind)
-	if err != nil {
-		return m.fail(c, err)
+	isReported := false
+	if h.ev.Fate == event.Trimmed {
+		var err error
+		if isReported, err = sub.reports(c, h, behind); err != nil {
+			return m.fail(c, err)
+		}
 	}
 	var before event.Place
 	// The number of a source stays before the events that were skipped. After a new subscription from those numbers,

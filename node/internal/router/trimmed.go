@@ -19,10 +19,10 @@ func (sub *subscription) withTrimmed() event.TrimmedScope {
 	return sub.page.WithTrimmed
 }
 
-// reports says whether a page has to report the next event of a cursor if it passes over it. h has read that event,
-// and behind is the place after it.
+// reports says whether a page has to report the next event of a cursor, which is trimmed. h has read that event, and
+// behind is the place after it.
 func (sub *subscription) reports(c *bucketCursor, h *reader, behind event.Place) (bool, error) {
-	if h.ev.Fate != event.Trimmed || !deletion.IsReported(h.ev, sub.filter, sub.withTrimmed()) {
+	if !deletion.IsReported(h.ev, sub.filter, sub.withTrimmed()) {
 		return false, nil
 	}
 	wasPassed := sub.Behind != nil && behind.Compare(sub.Behind.Places[c.bucket]) <= 0 // see merge.deliver

@@ -31,8 +31,8 @@ func (p *buffers) Get(n int) []byte {
 	return make([]byte, 0, 1<<class+slack)
 }
 
-// put takes back memory that nobody uses any more.
-func (p *buffers) put(b []byte) {
+// Put takes back memory that nobody uses any more.
+func (p *buffers) Put(b []byte) {
 	class := bits.Len(uint(cap(b))) - 1
 	if class >= classMin && class <= classMax {
 		b = b[:0]
