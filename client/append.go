@@ -100,26 +100,41 @@ func (c *Client) Append(ctx context.Context, e NewEvent) (Appended, error) {
 	if err := e.storeSchema(); err != nil {
 		return Appended{}, err
 	}
-	cmd := newCommand("EAPPEND", e.Stream, e.Name).key(e.PartitionKey)
-	e.options(cmd)
-	v, err := c.append(ctx, key, cmd, []NewEvent{e})
+	events := []NewEvent{e}
+	cmd := newCommand()
+	cmd.body = make([]byte, 0, encodedSize(events))
+	e.options(cmd.word("EAPPEND").word(e.Stream).word(e.Name).key(e.PartitionKey))
+	var latest atomic.Pointer[Appended] // see appendAll
+	cmd.read = func(r *messageReader, reply []byte) bool {
+		return r.readAppendedEvent(reply, events[0].Stream, &latest)
+	}
+	v, err := c.append(ctx, key, cmd, events)
 	if err != nil {
 		return Appended{}, err
 	}
+	if v.Kind == 0 { // cmd.read has taken the reply
+		return *latest.Load(), nil
+	}
+	a, err := appendedEventFrom(v, e.Stream)
+	if err != nil {
+		return Appended{}, &UnknownError{IDs: idsOf(events), Attempts: 1, Err: err}
+	}
+	return a, nil
+}
+
+// appendedEventFrom parses the reply to EAPPEND.
+func appendedEventFrom(v Value, stream string) (Appended, error) {
 	r := fieldReader{v: v}
 	a := Appended{
 		ID:           r.uuid("event_id"),
-		Stream:       e.Stream,
+		Stream:       stream,
 		PartitionKey: r.uuid("partition_key"),
 		Partition:    PartitionID(r.count("partition_id")),
 		Sequence:     r.count("partition_sequence"),
 		Version:      r.count("stream_version"),
 		Time:         r.time("timestamp"),
 	}
-	if r.err != nil {
-		return Appended{}, &UnknownError{IDs: []uuid.UUID{e.ID}, Attempts: 1, Err: r.err}
-	}
-	return a, nil
+	return a, r.err
 }
 
 // AppendAll appends events to streams that live together: either all of them or none, as AppendTransaction does. Their
@@ -251,6 +266,23 @@ func encodedSize(events []NewEvent) (size int) {
 		}
 	}
 	return size
+}
+
+// readAppendedEvent is the replyReader of EAPPEND. Like readAppended, it stores only a whole result.
+func (r *messageReader) readAppendedEvent(reply []byte, stream string, into *atomic.Pointer[Appended]) bool {
+	r.b, r.failed = reply, false
+	a := &Appended{Stream: stream}
+	a.ID = r.uuid("%6\r\n+event_id\r\n+")
+	a.PartitionKey = r.uuid("+partition_key\r\n+")
+	a.Partition = PartitionID(r.number("+partition_id\r\n:"))
+	a.Sequence = r.number("+partition_sequence\r\n:")
+	a.Version = r.number("+stream_version\r\n:")
+	a.Time = time.UnixMilli(int64(r.number("+timestamp\r\n:"))).UTC()
+	if r.failed || len(r.b) > 0 {
+		return false
+	}
+	into.Store(a)
+	return true
 }
 
 // An appendedReply is the reply to a transaction.

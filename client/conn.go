@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -222,6 +223,9 @@ func (n *conn) writeLoop() {
 		case <-n.wake:
 		case <-n.dead:
 			return
+		}
+		if n.load.Load() > 1 { // other callers may be ready to run, and can then share the system call
+			runtime.Gosched()
 		}
 		n.mu.Lock()
 		out := n.out

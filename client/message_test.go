@@ -215,3 +215,30 @@ func TestMessageReader_Appended(t *testing.T) {
 		}
 	})
 }
+
+func TestMessageReader_AppendedEvent(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		b := resp3.AppendMap(nil, resp3.RESP3, 6)
+		for _, name := range []string{"event_id", "partition_key"} {
+			b = resp3.AppendSimple(resp3.AppendSimple(b, name), anID.Draw(t, name))
+		}
+		for _, name := range []string{"partition_id", "partition_sequence", "stream_version", "timestamp"} {
+			b = resp3.AppendInt(resp3.AppendSimple(b, name), aNumber.Draw(t, name))
+		}
+		changed := rapid.Bool().Draw(t, "changed")
+		if changed {
+			b[rapid.IntRange(0, len(b)-1).Draw(t, "at")] ^= 1 << rapid.IntRange(0, 7).Draw(t, "bit")
+		}
+		var got atomic.Pointer[Appended]
+		if !new(messageReader).readAppendedEvent(b, "s", &got) {
+			if !changed || got.Load() != nil {
+				t.Fatalf("%q was left to the decoder, with the result %+v", b, got.Load())
+			}
+			return
+		}
+		v, _, _ := resp3.Parse(b) // any other value than the map is an error below
+		if want, err := appendedEventFrom(v, "s"); err != nil || *got.Load() != want {
+			t.Fatalf("%q was read as %+v, want %+v, %v", b, got.Load(), want, err)
+		}
+	})
+}
