@@ -64,11 +64,39 @@ func (w *working) start(j *heldJob) {
 	// An extension may wait for a node for much longer than the lease lasts.
 	j.expiry = time.AfterFunc(w.leaseLeft(j), func() { interrupt(ErrLeaseLost) })
 	w.underWay++
-	go func() {
-		why := errHandlerExit
-		defer func() { w.results <- func() { w.handled(leased, j, why) } }()
-		why = w.call(leased, j.Job)
+	if w.handlers < len(w.running) {
+		w.handlers++
+		go w.handleJobs()
+	}
+	w.started <- startedJob{leased, j}
+}
+
+// A startedJob is on its way to a handler.
+type startedJob struct {
+	leased context.Context
+	job    *heldJob
+}
+
+// handleJobs calls the handler for one job after the other. A goroutine for each job would spend more time on growing
+// its stack than a quick handler takes.
+func (w *working) handleJobs() {
+	for s := range w.started {
+		w.handle(s.leased, s.job)
+	}
+}
+
+func (w *working) handle(leased context.Context, j *heldJob) {
+	why, hasExited := errHandlerExit, true
+	defer func() {
+		w.results <- func() {
+			if hasExited {
+				w.handlers--
+			}
+			w.handled(leased, j, why)
+		}
 	}()
+	why = w.call(leased, j.Job)
+	hasExited = false
 }
 
 func (w *working) leaseLeft(j *heldJob) time.Duration { return w.timeout - time.Since(j.renewed) }

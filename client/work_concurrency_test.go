@@ -174,13 +174,13 @@ func TestWork_AFatalErrorAwaitsTheRunningHandlers(t *testing.T) {
 
 func TestWork_AHandlerThatEndsItsGoroutineHasFailed(t *testing.T) {
 	db := openQuiet(t, serve(t).addr)
-	appendJobs(t, db, client.Group{Name: "g", Tries: 1}, numbered(1))
+	appendJobs(t, db, client.Group{Name: "g", Tries: 1}, numbered(3))
 	handle := func(context.Context, client.Job) error {
 		runtime.Goexit()
 		return nil
 	}
 	noError(t, db.Work(within(t), client.Worker{Group: "g", Handle: handle, UntilEnd: true}))
-	if state, err := db.GroupState(within(t), "g"); err != nil || state.Parked != 1 {
+	if state, err := db.GroupState(within(t), "g"); err != nil || state.Parked != 3 {
 		t.Errorf("the group has %+v, %v", state, err)
 	}
 }

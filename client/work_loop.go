@@ -26,21 +26,23 @@ const (
 )
 
 // working is a Worker at work. Handlers and requests run in goroutines of their own, and use only the fields of the
-// first block. Each of them ends by sending the loop a function that applies its result.
+// first block. Each of their calls ends by sending the loop a function that applies its result.
 type working struct {
 	Worker
 	c       *Client
 	ctx     context.Context // of handlers and requests; a stop does not end it
 	stop    context.Context
-	read    asker // on the connection that the leases belong to
-	ask     asker // for the outcomes of jobs, which must not wait behind a read
-	aside   asker // for extensions; always on the second connection
+	read    asker           // on the connection that the leases belong to
+	ask     asker           // for the outcomes of jobs, which must not wait behind a read
+	aside   asker           // for extensions; always on the second connection
+	started chan startedJob // has room for all running jobs
 	results chan func()
 
 	source   *slot // of read
 	end      func()
 	err      error // the first that ends the worker
-	underWay int   // goroutines
+	underWay int   // calls of the handler, and requests
+	handlers int   // goroutines that take started jobs
 
 	waiting        []*heldJob // in the order of their arrival
 	running        map[*heldJob]struct{}
@@ -69,6 +71,7 @@ func newWorking(c *Client, worker Worker, source *slot, read, aside asker) *work
 		running: make(map[*heldJob]struct{}), streams: make(map[streamKey]*heldStream),
 	}
 	w.Concurrency = max(w.Concurrency, 1)
+	w.started = make(chan startedJob, w.Concurrency)
 	w.results = make(chan func(), w.Concurrency)
 	if w.Concurrency == 1 { // it never reads while it has jobs
 		w.ask = read
@@ -76,11 +79,12 @@ func newWorking(c *Client, worker Worker, source *slot, read, aside asker) *work
 	return w
 }
 
-// run works until ctx ends or the worker ends by itself, and then until it has no job and no goroutine left.
+// run works until ctx ends or the worker ends by itself, and then until it has no job and no request left.
 func (w *working) run(ctx context.Context) error {
 	w.ctx = context.WithoutCancel(ctx)
 	w.stop, w.end = context.WithCancel(ctx)
 	defer w.end()
+	defer close(w.started)
 	// A reply that is under way at a stop may have events, which a closed connection would fail.
 	reading, cancel := context.WithCancel(w.ctx)
 	defer cancel()
