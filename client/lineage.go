@@ -3,11 +3,9 @@ package client
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/google/uuid"
 
@@ -74,23 +72,13 @@ func (l lineage) insertInto(object []byte, own jsonObject) []byte {
 }
 
 // A jsonObject has the fields at the top level of an object.
-type jsonObject map[string]json.RawMessage
+type jsonObject map[string][]byte
 
 // objectOf returns nil unless the bytes are a JSON object in UTF-8.
-func objectOf(b []byte) (fields jsonObject) {
-	if len(b) == 0 || !utf8.Valid(b) || json.Unmarshal(b, &fields) != nil {
-		return nil
-	}
-	return fields
-}
+func objectOf(b []byte) jsonObject { return jsondata.FieldsOf(b) }
 
 // text returns "" unless the field is a string.
-func (o jsonObject) text(name string) (text string) {
-	if field := o[name]; field == nil || json.Unmarshal(field, &text) != nil {
-		return ""
-	}
-	return text
-}
+func (o jsonObject) text(name string) string { return jsondata.TextOf(o[name]) }
 
 // cutText shortens valid UTF-8 to at most so many bytes, between two characters.
 func cutText(text string, size int) string {

@@ -69,6 +69,31 @@ func fieldOf(metadata []byte, name string) (value []byte) {
 	return value
 }
 
+// FieldsOf returns the fields at the top level of an object in UTF-8, or nil for any other bytes. The values are parts
+// of the given bytes.
+func FieldsOf(object []byte) map[string][]byte {
+	if len(object) == 0 || !isObject(object) {
+		return nil
+	}
+	fields := make(map[string][]byte)
+	s := scanner{text: object}
+	s.enter()
+	for s.more() {
+		name := string(s.key())
+		fields[name] = s.value()
+	}
+	return fields
+}
+
+// TextOf returns the string that a value from FieldsOf stands for, or "" if the value is missing or is no string.
+func TextOf(value []byte) string {
+	if len(value) == 0 || value[0] != '"' {
+		return ""
+	}
+	s := scanner{text: value}
+	return string(s.key())
+}
+
 // WithType returns metadata that states a schema, and the sorted names of skippable fields. Schema 1 and an empty
 // list need no field, and schema 0 changes nothing. The error completes a sentence about the metadata.
 func WithType(metadata []byte, schema int, skippable []string) ([]byte, error) {
