@@ -46,6 +46,7 @@ func decideStreamOn[T any](
 ) (_ []Appended, position string, err error) {
 	ctx, span := c.startCall(ctx, "decide", stream.ID)
 	defer span.end(&err)
+	defer c.paused.wakeOne(stream)
 	var pauses backoff
 	for {
 		input, next, err := read()
@@ -73,7 +74,7 @@ func decideStreamOn[T any](
 		if !found || last+1 == next {
 			return nil, "", refusal // it is about another stream of the decision
 		}
-		if err := c.awaitNextRound(ctx, &pauses, refusal); err != nil {
+		if err := c.awaitNextRound(ctx, stream, &pauses, refusal); err != nil {
 			return nil, "", err
 		}
 	}

@@ -21,7 +21,8 @@ type Retry struct {
 	// reached, it is 2 s at most, because the address may be wrong. [Client.WaitForCluster] waits longer.
 	For time.Duration
 	// Min and Max limit the pauses between attempts, 10 ms and 1 s. Each pause is up to twice
-	// as long as the one before, shortened by a random part of up to one half.
+	// as long as the one before, shortened by a random part of up to one half. A decision that has lost to
+	// another writer of its stream goes on sooner if a decision of this client on that stream ends.
 	Min, Max time.Duration
 }
 
@@ -99,10 +100,16 @@ func (b *backoff) next() (pause time.Duration, ok bool) {
 
 // wait sleeps, unless ctx ends or the client is closed.
 func (c *Client) wait(ctx context.Context, pause time.Duration) error {
+	return c.waitUnlessWoken(ctx, pause, nil)
+}
+
+func (c *Client) waitUnlessWoken(ctx context.Context, pause time.Duration, wake <-chan struct{}) error {
 	t := time.NewTimer(pause)
 	defer t.Stop()
 	select {
 	case <-t.C:
+		return nil
+	case <-wake:
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
