@@ -208,14 +208,18 @@ final class Call {
             return attemptAlone(lender, asksForTick, timeout);
         }
         Pipelines pipelines = lender.pipelines(kind == Kind.APPEND);
+        try {
+            return attemptAmong(pipelines, lender, asksForTick, timeout);
+        } finally {
+            pipelines.leave();
+        }
+    }
+
+    private Reply attemptAmong(Pipelines pipelines, Lender lender, boolean asksForTick, int timeout) {
         Attempt shared = new Attempt(command, asksForTick, timeout);
         Pipelines.Place place = pipelines.enter(shared, lender, pool::endTurn);
         if (place == Pipelines.Place.ALONE) {
-            try {
-                return attemptAlone(lender, asksForTick, timeout);
-            } finally {
-                pipelines.endAlone();
-            }
+            return attemptAlone(lender, asksForTick, timeout);
         }
         hasTurn = false; // a turn stands for a connection, so a pipeline keeps only that of its first call
         if (place == Pipelines.Place.JOINED) {

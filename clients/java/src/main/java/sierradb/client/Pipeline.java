@@ -46,9 +46,11 @@ final class Pipeline {
 
     /** Adds a call, unless it is too late for that, or the call is for another node. */
     boolean offer(Attempt call, Lender wanted) {
+        if (failure != null || takesCallsUntil.passed() || !lender.equals(wanted)) {
+            return false;
+        }
         synchronized (this) {
-            boolean hasEnded = finished == taken || failure != null;
-            if (hasEnded || taken == CALLS_MAX || takesCallsUntil.passed() || !lender.equals(wanted)) {
+            if (finished == taken || taken == CALLS_MAX) {
                 return false;
             }
             taken++;

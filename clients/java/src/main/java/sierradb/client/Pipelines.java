@@ -9,17 +9,17 @@ import java.util.concurrent.atomic.AtomicInteger;
  * connection.
  */
 final class Pipelines {
-    /** So many concurrent calls get a connection each. */
+    /** While at most so many calls are under way, each gets a connection of its own. */
     static final int ALONE_MAX = 4;
     /** Replies come in order, so a slow one delays those behind it. Later calls therefore begin another pipeline. */
     static final Duration TAKES_CALLS_FOR = Duration.ofMillis(20);
 
-    private final AtomicInteger alone = new AtomicInteger();
+    private final AtomicInteger calls = new AtomicInteger();
     private volatile Pipeline newest;
 
     /** How a call goes on. */
     enum Place {
-        /** It takes a connection itself, and then calls {@link #endAlone}. */
+        /** It takes a connection itself. */
         ALONE,
         /** It is the first of a new pipeline. */
         FIRST,
@@ -27,12 +27,13 @@ final class Pipelines {
         JOINED
     }
 
-    /** Finds the place of a call. Only a new pipeline runs onEnd. */
+    /** Finds the place of a call, which must {@link #leave} in any case. Only a new pipeline runs onEnd. */
     Place enter(Attempt call, Lender lender, Runnable onEnd) {
+        int underWay = calls.incrementAndGet();
         if (joins(call, lender)) {
             return Place.JOINED;
         }
-        if (alone.getAndUpdate(calls -> Math.min(calls + 1, ALONE_MAX)) < ALONE_MAX) {
+        if (underWay <= ALONE_MAX) {
             return Place.ALONE;
         }
         synchronized (this) {
@@ -44,8 +45,8 @@ final class Pipelines {
         }
     }
 
-    void endAlone() {
-        alone.decrementAndGet();
+    void leave() {
+        calls.decrementAndGet();
     }
 
     private boolean joins(Attempt call, Lender lender) {
