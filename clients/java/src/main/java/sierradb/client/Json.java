@@ -35,9 +35,12 @@ final class Json {
 
     /** Returns nothing unless the bytes are one JSON value in UTF-8. Numbers with hundreds of digits are cut. */
     static Optional<JsonElement> parse(byte[] bytes) {
+        if (bytes.length == 0) {
+            return Optional.empty();
+        }
         try {
             String text = UTF_8.newDecoder().decode(ByteBuffer.wrap(bytes)).toString();
-            if (text.isEmpty() || !hasOnlyTokens(text)) {
+            if (!hasOnlyTokens(text)) {
                 return Optional.empty();
             }
             JsonReader reader = new JsonReader(new StringReader(withShortNumbers(text)));
@@ -144,20 +147,21 @@ final class Json {
 
     /** Returns a field that is a string, and otherwise the empty text. Half a surrogate pair is replaced. */
     static String text(JsonObject object, String name) {
-        return object.get(name) instanceof JsonPrimitive value && value.isString()
-                ? value.getAsString().replaceAll("\\p{Cs}", "\uFFFD") : "";
+        String text = object.get(name) instanceof JsonPrimitive value && value.isString() ? value.getAsString() : "";
+        return Command.isUnicode(text) ? text : text.replaceAll("\\p{Cs}", "\uFFFD");
     }
 
     static String quote(String text) {
-        StringBuilder quoted = new StringBuilder("\"");
-        for (char c : text.toCharArray()) {
-            if (c < ' ') {
-                quoted.append("\\u").append(HexFormat.of().toHexDigits(c));
-            } else {
-                quoted.append(c == '"' || c == '\\' ? "\\" : "").append(c);
+        StringBuilder quoted = new StringBuilder(text.length() + 2).append('"');
+        int copied = 0;
+        for (int at = 0; at < text.length(); at++) {
+            char c = text.charAt(at);
+            if (c < ' ' || c == '"' || c == '\\') {
+                quoted.append(text, copied, at).append('\\').append(c < ' ' ? "u" + HexFormat.of().toHexDigits(c) : c);
+                copied = at + 1;
             }
         }
-        return quoted.append('"').toString();
+        return quoted.append(text.substring(copied)).append('"').toString();
     }
 
     /** Returns a text that is the same for values which differ only in the order of their parts. */

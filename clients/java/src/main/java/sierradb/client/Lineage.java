@@ -37,17 +37,20 @@ record Lineage(String cause, String correlation, Optional<TraceContext> trace, S
 
     /** Returns an event with the lineage. Its own fields stay, and onOtherCause runs if they name another cause. */
     NewEvent addTo(NewEvent e, boolean tagged, Runnable onOtherCause) {
-        byte[] metadata = e.metadata().length == 0 ? "{}".getBytes(UTF_8) : e.metadata();
-        Optional<JsonObject> own = Json.parseObject(metadata);
+        byte[] metadata = e.metadata();
+        Optional<JsonObject> own = metadata.length == 0 ? Optional.of(new JsonObject()) : Json.parseObject(metadata);
         if (own.isPresent() && own.get().has(CAUSATION) && !Json.text(own.get(), CAUSATION).equals(cause)) {
             onOtherCause.run();
         }
-        NewEvent effect = own.map(fields -> e.withLineage(insertInto(new String(metadata, UTF_8), fields)))
-                .orElse(e);
+        String text = metadata.length == 0 ? "{}" : new String(metadata, UTF_8);
+        NewEvent effect = own.map(fields -> e.withLineage(insertInto(text, fields))).orElse(e);
+        if (!tagged) {
+            return effect;
+        }
         String tag = Command.cut("$correlation:" + own.flatMap(Lineage::correlationIn).orElse(correlation),
                 TAG_BYTES_MAX);
         // The server would refuse every try of a tag with NUL.
-        return tagged && !e.tags().contains(tag) && !tag.contains("\0") ? effect.tags(tag) : effect;
+        return !e.tags().contains(tag) && !tag.contains("\0") ? effect.tags(tag) : effect;
     }
 
     /** Inserts the missing fields before the closing brace. To write the object again could change its numbers. */

@@ -233,13 +233,14 @@ public final class Once {
     private Handled inStep(String operation, String target, Function<Runnable, Handled> call) {
         return cause.inStep(step, strictness, keepStep -> Spans.around(pool, operation, target, () -> {
             checkContent(target);
-            pool.mistakes().checkRequest(id(), target, strictness);
+            UUID id = id();
+            pool.mistakes().checkRequest(id, target, strictness);
             Handled handled = call.apply(keepStep);
             if (handled.repeated()) { // the other request may have come after the first check
                 checkContent(target);
             }
             if (!cause.isJob() && (handled.repeated() || handled.commit().isPresent())) {
-                pool.mistakes().noteRequest(id(), target);
+                pool.mistakes().noteRequest(id, target);
             }
             return handled;
         }));
