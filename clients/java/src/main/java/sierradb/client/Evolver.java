@@ -20,10 +20,12 @@ import java.util.function.BiFunction;
 public final class Evolver<S> implements BiFunction<S, Event, S> {
     private final Cases<BiFunction<S, Event, S>> cases;
     private final int code; // differs between evolvers whose handlers are written in different places
+    private final List<String> ignored; // each load with snapshots needs them
 
     private Evolver(Cases<BiFunction<S, Event, S>> cases, int code) {
         this.cases = cases;
         this.code = code;
+        ignored = cases.ignored();
     }
 
     /**
@@ -72,7 +74,7 @@ public final class Evolver<S> implements BiFunction<S, Event, S> {
 
     /** Returns the names that a function is known to ignore. */
     static List<String> ignoredBy(BiFunction<?, Event, ?> evolve) {
-        return evolve instanceof Evolver<?> evolver ? evolver.cases.ignored() : List.of();
+        return evolve instanceof Evolver<?> evolver ? evolver.ignored : List.of();
     }
 
     /** Returns the same number for functions that one place in a program makes again and again. */
