@@ -45,7 +45,8 @@ func (c *Client) refreshLeaders() {
 	dials.Wait()
 	c.askForTick(c.life) // or the next append would have to, because of the replies above
 	isComplete := !slices.ContainsFunc(needed, func(bucket int) bool { return !l.has(table.ids[bucket]) })
-	l.endRefresh(isComplete, len(needed) == 0 && !c.o.AppendToLeaders)
+	// The first nodes of a new cluster have all buckets only until the replicas have moved.
+	l.endRefresh(isComplete, len(needed) == 0 && cluster.Settled && !c.o.AppendToLeaders)
 }
 
 // endRefresh sets the time of the next refresh.

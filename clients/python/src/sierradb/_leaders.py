@@ -72,6 +72,7 @@ class Leaders:
         self._reads = 0
         self._reads_due = math.inf  # before the next look at the clock
         self._pause = 0.0
+        self._is_settled = False
         self._refresh_at = 0.0
         self._refreshing: list[Any] = []  # the thread or task of the last refresh
 
@@ -135,13 +136,15 @@ class Leaders:
             await self._forget()
         is_complete = remote is not None and all(remote)
         self._pause = PAUSE_MIN if is_complete else min(max(2 * self._pause, PAUSE_MIN), PAUSE_MAX)
-        self._refresh_at = time.monotonic() + (PAUSE_MAX if remote == [] else self._pause)
+        # The first nodes of a new cluster have all buckets only until the replicas have moved.
+        self._refresh_at = time.monotonic() + (PAUSE_MAX if remote == [] and self._is_settled else self._pause)
 
     async def _find_leaders(self) -> list[bool] | None:
         """Says for each remote bucket whether its leader is reached. None means that the usual node has changed."""
         usual: Connections = self._commands.shared[self._commands.nodes > 1]  # the pool that reads use
         reply, state, remote_address = await usual.send(Send(["ECLUSTER", "STATE"]), _converse_noting_way)
         cluster, routes = cluster_of(reply), self._routes
+        self._is_settled = cluster.settled
         if state.id != routes.usual:
             return None
         ids: dict[int | None, str | None] = {node.index: node.id for node in cluster.nodes}

@@ -142,8 +142,10 @@ final class Leaders {
         boolean isNeeded = true;
         pauseSeconds = Math.min(Math.max(2 * pauseSeconds, PAUSE_MIN_SECONDS), PAUSE_MAX_SECONDS);
         try {
-            List<String> needed = new Survey().run();
-            isNeeded = routesAppends || !needed.isEmpty();
+            Survey survey = new Survey();
+            List<String> needed = survey.run();
+            // The first nodes of a new cluster have all buckets only until the replicas have moved.
+            isNeeded = routesAppends || !needed.isEmpty() || !survey.isSettled;
             if (links.keySet().containsAll(needed)) {
                 pauseSeconds = PAUSE_MIN_SECONDS;
             }
@@ -159,11 +161,13 @@ final class Leaders {
     /** Asks the current node of the pool for the leaders, and connects to them. */
     private final class Survey {
         private Connection home;
+        private boolean isSettled;
 
         /** Returns the ids of the leaders that need a link, with an empty one for each that is unknown. */
         List<String> run() {
             Call call = new Call(pool, new Command("ECLUSTER", "STATE"), Call.Kind.SINGLE_TRY, this::exchange);
             ClusterState state = ClusterState.of(call.run());
+            isSettled = state.settled();
             List<String> ids = new ArrayList<>();
             List<Boolean> local = new ArrayList<>();
             List<String> needed = new ArrayList<>();
