@@ -262,3 +262,22 @@ def test_a_job_that_fails_by_an_outage_logs_no_traceback(db, caplog):
         (True, False),
         (False, True),
     }
+
+
+def test_a_new_connection_asks_for_no_maintenance_notifications():
+    asked = []
+
+    def answer(words):
+        asked.extend(words)
+        return greeting(words)
+
+    async def connect_with_asyncio():
+        async with sierradb.asyncio.SierraDB(node.address) as db:
+            await db.execute("PING")
+
+    node = Mock(answer)
+    with SierraDB(node.address) as db:
+        db.execute("PING")
+    asyncio.run(connect_with_asyncio())
+    assert asked.count(b"HELLO") >= 2
+    assert b"MAINT_NOTIFICATIONS" not in asked

@@ -52,6 +52,9 @@ class _Blocking(redis.Connection):
         """Allows a command before the login. redis-py itself does this only in its handshake."""
         self._parser.on_connect(self)
 
+    def activate_maint_notifications_handling_if_enabled(self, check_health: bool = True) -> None:
+        """A node would refuse the request, and count an error. Not all supported releases have an option for this."""
+
     def peer(self) -> Any:
         assert self._sock is not None
         return self._sock.getpeername()
@@ -183,6 +186,9 @@ class _Async(redis.asyncio.Connection):
         finally:
             silence.stop()
             self.socket_timeout = limit
+
+    async def activate_maint_notifications_handling_if_enabled(self, check_health: bool = True) -> None:
+        """Asks for none, like `_Blocking`."""
 
 
 class _SecureAsync(redis.asyncio.SSLConnection, _Async):
