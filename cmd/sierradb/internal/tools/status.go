@@ -228,7 +228,7 @@ func (c *statusCall) askStatus(db commandSender, digest string, last bool) (int,
 		fmt.Fprintln(c.stderr, "sierradb status:", line)
 	}
 	busiest, hasBusiest := askBusiest(db)
-	readers, hasReaders := askReaders(db)
+	readers, readersErr := askInTime(db, "ECLUSTER", "READERS")
 	if c.json {
 		code, notes := c.conclude(state, code)
 		for _, line := range slices.Concat(notes, c.moreFaults) {
@@ -239,7 +239,7 @@ func (c *statusCall) askStatus(db commandSender, digest string, last bool) (int,
 		if isMap && hasBusiest {
 			fields["clients"] = plainValue(busiest)
 		}
-		if isMap && hasReaders {
+		if isMap && readersErr == nil {
 			fields["readers"] = plainValue(readers)
 		}
 		return code, c.printJSON(report)
@@ -252,7 +252,7 @@ func (c *statusCall) askStatus(db commandSender, digest string, last bool) (int,
 		lines = summarizeBuckets(lines, state)
 	}
 	lines = slices.Concat(lines, splitAdvice(state), clientLines(busiest, c.all), spreadAdvice(state, busiest),
-		readerLines(readers, c.all))
+		readerLines(readers, c.all), unseenReaders(readersErr))
 	c.printf("%s", strings.Join(lines, "\n"))
 	code, notes := c.conclude(state, code)
 	c.printf("%s", strings.Join(append(notes, c.verdict(state, digest)), "\n"))

@@ -1,6 +1,7 @@
 package tools
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -13,10 +14,12 @@ import (
 // readerLinesMax is how many stuck readers status prints without --all.
 const readerLinesMax = 10
 
-// askReaders returns the reply to ECLUSTER READERS, and false if there is none, for the same reasons as askBusiest.
-func askReaders(db commandSender) (client.Value, bool) {
-	readers, err := askInTime(db, "ECLUSTER", "READERS")
-	return readers, err == nil
+// unseenReaders says why a report names no stuck readers, since it would otherwise suggest that there are none.
+func unseenReaders(err error) []string {
+	if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Code == "NOPERM" {
+		return []string{"note: only a user with admin=yes sees stuck read models and other readers"}
+	}
+	return nil
 }
 
 // readerLines names the stuck readers, and the nodes at which there may be more.

@@ -45,3 +45,15 @@ func TestStatus_NamesTheFailureOfAReadModel(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestStatus_SaysThatOnlyAnAdminSeesReaders(t *testing.T) {
+	want := []string{"note: only a user with admin=yes sees stuck read models and other readers"}
+	if got := unseenReaders(&client.Error{Code: "NOPERM"}); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	for _, err := range []error{nil, &client.Error{Code: "SYNTAX"}} {
+		if got := unseenReaders(err); got != nil {
+			t.Errorf("got %q after %v", got, err)
+		}
+	}
+}
