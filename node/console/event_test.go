@@ -121,7 +121,10 @@ func TestEvent_ShowsItsStateInEachGroup(t *testing.T) {
 		"delayed": {"comes again in", "busy", "EGROUP RETRY delayed "}, "paused": {"EGROUP RESUME paused"},
 		"idle": {"No worker has taken it"}, "later": {"due"},
 	})
-	f(1, map[string][]string{"parked": {"holds back its stream"}, "leased": {"An earlier event"}})
+	f(1, map[string][]string{
+		"parked": {"holds back its stream"}, "leased": {"An earlier event", "#pending"},
+		"paused": {"The group is paused", "EGROUP RESUME paused"},
+	})
 	s.as("mailer").get("/event?stream=order-1&version=0", 200, "name=done", "!name=parked", "!no such customer")
 }
 
