@@ -96,7 +96,7 @@ func TestGroup_PausedAndHeld(t *testing.T) {
 	}
 }
 
-func TestGroup_OffersOnlyCommandsThatTheUserMaySend(t *testing.T) {
+func TestGroup_OffersWholeCommandsAndSaysWhoMaySendThem(t *testing.T) {
 	s := newSite(t, "desk # read=* inspect=*\nreader # read=*\n"+
 		"other # read=* groups=h inspect=g\nworker # read=* groups=g")
 	s.do("EGROUP", "CREATE", "g", "FROM", "0")
@@ -110,10 +110,10 @@ func TestGroup_OffersOnlyCommandsThatTheUserMaySend(t *testing.T) {
 	}
 	s.do("EGROUP", "PAUSE", "g")
 	s.as("worker").get("/group?name=g", 200, "--user worker --askpass EGROUP REPLAY g ALL", "EGROUP DISCARD g ALL",
-		"EGROUP RETRY g ALL", "EGROUP RESUME g", "Traceback:\n  line 7\nKeyError")
+		"EGROUP RETRY g ALL", "EGROUP RESUME g", "!may not send", "Traceback:\n  line 7\nKeyError")
 	for _, user := range []string{"desk", "reader", "other"} {
 		for _, path := range []string{"/group?name=g", "/event?stream=order-1&version=0"} {
-			s.as(user).get(path, 200, "!redis-cli", "groups=", "EGROUP REPLAY")
+			s.as(user).get(path, 200, "You may not send", "--user USER --askpass EGROUP REPLAY g ", "!--user "+user)
 		}
 	}
 }

@@ -14,13 +14,20 @@ import (
 
 // The console changes nothing, so it offers commands to paste into a shell.
 
-// A terminal is the beginning of a command line that reaches this node as the visitor.
+// A terminal is the beginning of a command line that reaches this node.
 type terminal []string
 
 // plainWord matches what is safe in any shell once [shell.Word] has quoted it.
 var plainWord = regexp.MustCompile(`^[\w.:@/+,{} -]+$`)
 
 func terminalFor(ctx context.Context, v *visit) terminal {
+	if v.users() == access.Everybody || v.options.Password == "" {
+		return anonymousTerminal(ctx)
+	}
+	return anonymousTerminal(ctx).as(v.options.User)
+}
+
+func anonymousTerminal(ctx context.Context) terminal {
 	request, words := activity.From(ctx), terminal{"redis-cli"}
 	host, port, err := net.SplitHostPort(request.Address)
 	if err != nil || !plainWord.MatchString(host+port) {
@@ -30,11 +37,10 @@ func terminalFor(ctx context.Context, v *visit) terminal {
 	if request.IsEncrypted {
 		words = append(words, "--tls")
 	}
-	if v.users() != access.Everybody && v.options.Password != "" {
-		words = append(words, "--user", shell.Word(v.options.User), "--askpass")
-	}
 	return words
 }
+
+func (t terminal) as(user string) terminal { return append(t, "--user", shell.Word(user), "--askpass") }
 
 // Command returns the line that sends a command. A name may have control characters, which a terminal would obey, and
 // quotes, which shells treat differently. Such a line has only escapes in their place, and redis-cli decodes them.
@@ -86,18 +92,20 @@ type remedies struct {
 
 func remediesFor(ctx context.Context, v *visit, group string) remedies {
 	user, err := v.user()
-	isRefused := err != nil || !user.MayUseGroup(group) || user.OnlyReads()
-	return remedies{Group: group, IsRefused: isRefused, connection: terminalFor(ctx, v)}
+	if err != nil || !user.MayUseGroup(group) || user.OnlyReads() {
+		return remedies{Group: group, IsRefused: true, connection: anonymousTerminal(ctx).as("USER")}
+	}
+	return remedies{Group: group, connection: terminalFor(ctx, v)}
 }
 
-// A remedy is a command with what it does. It has no Line if the visitor may not send it.
-type remedy struct{ Effect, Name, Line, Group string }
+// A remedy is a command with what it does.
+type remedy struct {
+	Effect, Line string
+	IsRefused    bool // the visitor has to pass it on to somebody with more rights
+}
 
 // Command returns a subcommand of EGROUP for the group.
 func (r remedies) Command(effect, subcommand string, arguments ...string) remedy {
-	command := remedy{Effect: effect, Name: "EGROUP " + subcommand, Group: r.Group}
-	if !r.IsRefused {
-		command.Line = r.connection.Command(append([]string{"EGROUP", subcommand, r.Group}, arguments...)...)
-	}
-	return command
+	line := r.connection.Command(append([]string{"EGROUP", subcommand, r.Group}, arguments...)...)
+	return remedy{Effect: effect, Line: line, IsRefused: r.IsRefused}
 }
