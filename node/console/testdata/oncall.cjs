@@ -153,7 +153,9 @@ async function heldStream(page, node, db) {
   const desk = await openPage(node, 'desk');
   await desk.goto(page.url());
   await sees(desk, 'hold back 2 streams');
-  assert.equal(await desk.locator('.command').count(), 0);
+  const offered = await desk.locator('.command code').allTextContents();
+  assert.notEqual(offered.length, 0);
+  for (const line of offered) assert.match(line, / --user USER --askpass EGROUP /);
   await desk.goto('event?stream=invoice-0&version=0');
   await look(desk, 'event-parked', true);
   await desk.context().close();
