@@ -12,11 +12,12 @@ const (
 	NeedsNothing                   // also runs before a login
 	NeedsDelete                    // delete= with any stream, or admin=yes
 	NeedsReadOrDelete              // NeedsRead or NeedsDelete
+	NeedsInspectAll                // the rights to read all streams and to inspect all groups, or admin=yes
 )
 
 func (r Right) String() string {
 	return [...]string{
 		"admin=yes", "the right to write", "the right to read", "a login", "nothing", "delete= or admin=yes",
-		"the right to read or to delete",
+		"the right to read or to delete", "admin=yes or both read=* and inspect=*",
 	}[r]
 }

@@ -345,7 +345,7 @@ groups:
         annotations:
           summary: "A consumer of {{ $labels.user }} is behind, and does not catch up"
           description: >-
-            Find the reader on the console's page Consumers, or with CLIENT CONSUMERS. Read the log of its program,
+            Find the reader on the console's page Consumers, or with ECLUSTER READERS. Read the log of its program,
             and restart that. See "Stuck readers" in docs/operating/monitoring.md.
 
       # The range bridges the pauses of a program that is restarted again and again. Only a read model reports a code.

@@ -49,7 +49,7 @@ var queryKinds = [...]queryKind{
 	event.ListStreams:   {refusal: prefixRefusal, buckets: everyBucket, needsSink: hasLimit, scope: manyPartitions},
 	event.SurveyBuckets: {refusal: noRefusal, buckets: everyBucket, aboutNode: true},
 	event.SurveyCluster: {refusal: noRefusal, buckets: everyBucket, aboutNode: true},
-	event.ListClients:   {refusal: clientsRefusal, buckets: everyBucket, aboutNode: true},
+	event.ListClients:   {refusal: listRefusal, buckets: everyBucket, aboutNode: true},
 	event.KillClients:   {refusal: clientsRefusal, buckets: everyBucket, writes: always, aboutNode: true},
 	event.UseFailures:   {refusal: failuresRefusal, buckets: everyBucket, aboutNode: true},
 	event.ChangeCluster: {refusal: clusterRefusal, buckets: everyBucket, writes: always, aboutNode: true},

@@ -47,7 +47,8 @@ func commandRefusal(u *access.User, spec *commands.Spec, args [][]byte) *command
 	case right == commands.NeedsLogin, right == commands.NeedsRead && len(u.Read) > 0, right == commands.NeedsWrite &&
 		len(u.Write) > 0,
 		right == commands.NeedsAdmin && u.Admin, right == commands.NeedsDelete && len(u.Deletable()) > 0,
-		right == commands.NeedsReadOrDelete && (len(u.Read) > 0 || len(u.Deletable()) > 0):
+		right == commands.NeedsReadOrDelete && (len(u.Read) > 0 || len(u.Deletable()) > 0),
+		right == commands.NeedsInspectAll && u.SeesReaders():
 		return nil
 	}
 	return commands.Errorf(commands.NoPerm, "user %s may not run %s, which needs %s", u.Name, name, right)
@@ -123,6 +124,18 @@ func pullRefusal(u *access.User, q *event.Query) *commands.Error {
 
 func clientsRefusal(u *access.User, _ *event.Query) *commands.Error {
 	return adminRefusal(u, "list or close connections")
+}
+
+// listRefusal asks less for the readers than for the connections, which have the addresses of the clients.
+func listRefusal(u *access.User, q *event.Query) *commands.Error {
+	switch {
+	case !status.ClientsOf(q).AllNodes:
+		return clientsRefusal(u, q)
+	case u.SeesReaders():
+		return nil
+	}
+	return commands.Errorf(commands.NoPerm, "user %s may not list the readers, which needs %s", u.Name,
+		commands.NeedsInspectAll)
 }
 
 // failuresRefusal lets a user report and see the failures of its own read models, whose events it may read.

@@ -300,6 +300,42 @@ func TestRights_Inspect(t *testing.T) {
 	h.WantBegin("EGROUP PARKED billing", "-NOPERM user blind may not read all streams")
 }
 
+func TestRights_Readers(t *testing.T) {
+	// The Spec of this module asks for no right, so only the check of the request can refuse it.
+	set := commands.Builtin()
+	var q *event.Query
+	set.Add(sessiontest.Scripted("ASK", 0, func(c *commands.Call) { c.Query(q) }, func(c *commands.Call) {
+		if !c.Failed(q.Err) {
+			c.OK()
+		}
+	}))
+	for rights, seesReaders := range map[string]bool{
+		"admin=yes": true, "read=* inspect=*": true, "read=* groups=*": true, "read=* groups=a inspect=*": true,
+		"read=*": true, "": false, "inspect=*": false, "read=a* inspect=*": false, "read=* inspect=a*": false,
+		"read=* groups=a*": false, `read=* inspect="\*"`: false, "write=* delete=*": false,
+	} {
+		h := guarded(t, set, sessiontest.UsersOf(t, "default "+rights))
+		f := func(line string, isAllowed bool, needs string) {
+			t.Helper()
+			got := h.Do(strings.Fields(line)...)
+			isRefused := strings.HasPrefix(got, "-NOPERM") && strings.HasSuffix(got, "which needs "+needs+"\r\n")
+			if isAllowed && got[0] == '-' || !isAllowed && !isRefused {
+				t.Errorf("with %q, %s gets %q", rights, line, got)
+			}
+		}
+		request := &status.ClientsRequest{AllNodes: true}
+		q = &event.Query{Selection: event.Selection{Kind: event.ListClients}, Status: request}
+		for _, line := range []string{"ECLUSTER READERS", "ASK"} {
+			f(line, seesReaders, "admin=yes or both read=* and inspect=*")
+		}
+		request = &status.ClientsRequest{AllNodes: true, Kill: &status.ClientFilter{User: "app"}}
+		q = &event.Query{Selection: event.Selection{Kind: event.KillClients}, Status: request}
+		for _, line := range []string{"CLIENT LIST", "CLIENT CONSUMERS", "ECLUSTER CLIENTS", "ASK"} {
+			f(line, rights == "admin=yes", "admin=yes")
+		}
+	}
+}
+
 func TestRights_NamesThePatternForSnapshots(t *testing.T) {
 	f := func(own, stream, want string) {
 		t.Helper()

@@ -121,6 +121,12 @@ func (u *User) SeesGroup(name, prefix string) bool {
 	return u.MayInspectGroup(name) && (u.isMonitor() || u.Read.Cover(Pattern{Text: prefix, Prefix: true}))
 }
 
+// SeesReaders says whether the user may list the readers of all users, with the events and errors at which they are
+// stuck. That is so for an admin, and for a user who may read all streams and inspect all groups.
+func (u *User) SeesReaders() bool {
+	return u.Admin || u.Read.Cover(AllStreams) && (u.groups().Cover(AllStreams) || u.Inspect.Cover(AllStreams))
+}
+
 // Deletable returns the streams in which the user may delete, by delete= or as an Admin.
 func (u *User) Deletable() Streams {
 	if u.Admin {

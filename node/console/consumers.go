@@ -54,7 +54,8 @@ type consumerList struct {
 	All      []consumer // the worst first
 	Troubled int        // so many of them need attention
 	Lacks    []string   // what the list does not show
-	IsAdmin  bool
+
+	SeesReaders bool // the user may list them
 
 	readersPart, groupsPart part
 	readers                 []health.Reader
@@ -65,8 +66,8 @@ type consumerList struct {
 }
 
 func (l *consumerList) refresh(ctx context.Context, v *visit, g *glance, user *access.User) error {
-	l.IsAdmin = user.Admin
-	if p := &l.readersPart; user.Admin && (g.up != l.up || !time.Now().Before(p.nextAt)) {
+	l.SeesReaders = user.SeesReaders()
+	if p := &l.readersPart; l.SeesReaders && (g.up != l.up || !time.Now().Before(p.nextAt)) {
 		l.up = g.up
 		began := time.Now()
 		if err := p.read(ctx, v, func(ctx context.Context) error { return l.loadReaders(ctx, v, g) }); err != nil {

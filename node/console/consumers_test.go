@@ -84,6 +84,22 @@ func TestConsumers_AReadModelThatFailsHasItsCauseAndRemedy(t *testing.T) {
 	s.get("/consumers", 200, "!sales")
 }
 
+func TestConsumers_ShowReadersToWhoeverMayInspectAll(t *testing.T) {
+	s := newSite(t, "oncall # read=* inspect=*\ndesk # read=order-* inspect=*\nmailer # read=* groups=mail")
+	poison := s.append(client.NewEvent{Stream: "order-1", Name: "Poison"})
+	db, err := client.New(client.Options{Addr: "local:0", Dial: s.dial, User: "admin", Password: "secret", Name: "sales"})
+	check(t, err)
+	defer db.Close()
+	_, err = db.Do(t.Context(), "CLIENT", "REPORT", "STUCK", poison, "KeyError")
+	check(t, err)
+	for _, path := range []string{"/", "/consumers"} {
+		s.as("oncall").get(path, 200, "sales", "It fails on the transaction", "KeyError", "!Nothing needs", "!a user needs")
+		for _, user := range []string{"desk", "mailer"} {
+			s.as(user).get(path, 200, "<code>read=*</code>", "<code>inspect=*</code>", "!sales", "!KeyError")
+		}
+	}
+}
+
 func TestConsumers_AGroupThatIsBehindNamesItsEvent(t *testing.T) {
 	s := newSite(t, "app # read=order-*")
 	for _, name := range []string{"Placed", "Paid", "Paid"} {

@@ -26,6 +26,7 @@ type overviewPage struct {
 	MoreFaults             int
 
 	Limits     access.Streams
+	IsAdmin    bool
 	ReadsNone  bool // the user may read no stream
 	Consumers  consumerList
 	Latest     latestPart
@@ -72,6 +73,7 @@ func (p *overviewPage) load(ctx context.Context, v *visit) error {
 	if err := p.Consumers.refresh(ctx, v, &g, user); err != nil {
 		return err
 	}
+	p.IsAdmin = user.Admin
 	p.ReadsNone = len(user.Read) == 0
 	if p.ReadsNone {
 		return nil

@@ -164,7 +164,7 @@ func TestTerminal_QuotesItsWords(t *testing.T) {
 
 func TestOverview_LinksAdminsToTheBusiestClients(t *testing.T) {
 	for _, isAdmin := range []bool{false, true} {
-		p := &overviewPage{HasCharts: true, Consumers: consumerList{IsAdmin: isAdmin}}
+		p := &overviewPage{HasCharts: true, IsAdmin: isAdmin, Consumers: consumerList{SeesReaders: true}}
 		html, err := frame{Name: "overview", Page: p}.execute("content")
 		check(t, err)
 		if strings.Contains(string(html), `href="cluster#clients"`) != isAdmin {

@@ -69,13 +69,15 @@ type Rights struct {
 	UseUpgraded         Groups // what is left of Use in a store of format 8
 	Admin               bool
 	DeletesSome         bool // in whichever streams
+	SeesReaders         bool
 }
 
 // Cover reports whether r are all of other, or more.
 func (r Rights) Cover(other Rights) bool {
 	hasStreams := other.Read&^r.Read == 0 && other.Write&^r.Write == 0 && other.Delete&^r.Delete == 0
 	hasGroups := other.Use&^r.Use == 0 && other.Inspect&^r.Inspect == 0 && other.UseUpgraded&^r.UseUpgraded == 0
-	return hasStreams && hasGroups && (r.Admin || !other.Admin) && (r.DeletesSome || !other.DeletesSome)
+	return hasStreams && hasGroups && (r.Admin || !other.Admin) && (r.DeletesSome || !other.DeletesSome) &&
+		(r.SeesReaders || !other.SeesReaders)
 }
 
 // Login is what a client has shown.
@@ -197,6 +199,13 @@ func rightText(name string, of []int) string {
 
 // Of returns the rights of a login, and whether the file accepts it.
 func (f File) Of(l Login) (r Rights, ok bool) {
+	r, ok = f.lineOf(l)
+	r.SeesReaders = r.Admin || r.Read == everything && r.Inspect == allGroups
+	return r, ok
+}
+
+// lineOf is Of without SeesReaders, which follows from the other rights.
+func (f File) lineOf(l Login) (r Rights, ok bool) {
 	if l == Root {
 		return Rights{
 			Read: everything, Write: everything, Delete: everything, Use: allGroups, Inspect: allGroups, Admin: true,

@@ -53,7 +53,8 @@ workers would take it for a new job. If they are meant to, add --deliver.
 Readers get the events in the order of the file:
   - While a reader runs, import waits for each bucket before it appends to the
     next one, which is far slower. It does so too if it can't list the readers,
-    as when its user lacks admin=yes, unless you add --no-readers.
+    unless you add --no-readers. To list them, its user must be an admin, or be
+    allowed to read all streams and to inspect all groups.
   - If a reader begins in the middle of a fast import, it may get an order before
     its customer. import then stores all events, names that reader, and exits
     with 1. Rebuild that read model.

@@ -40,9 +40,11 @@ func TestImport_SlowsDownOnlyIfAReaderMayRun(t *testing.T) {
 	f(4, "admin=yes", true, `"sales"`, "--no-readers")
 	f(4, "admin=yes", false, "")
 	f(1, "admin=yes", true, "")
-	f(4, "", false, "add --no-readers")
-	f(4, "", false, "", "--no-readers")
-	f(1, "", true, "")
+	f(4, "", true, `"sales"`, "--no-readers")
+	f(4, "", false, "")
+	f(4, "groups=mail", false, "add --no-readers")
+	f(4, "groups=mail", false, "", "--no-readers")
+	f(1, "groups=mail", true, "")
 }
 
 // transactionsOf returns the transactions of some lines.

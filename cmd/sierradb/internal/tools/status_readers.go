@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"sierradb/client"
+	"sierradb/commands"
 	"sierradb/internal/base/wording"
 	"sierradb/internal/health"
 )
@@ -17,7 +18,8 @@ const readerLinesMax = 10
 // unseenReaders says why a report names no stuck readers, since it would otherwise suggest that there are none.
 func unseenReaders(err error) []string {
 	if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Code == "NOPERM" {
-		return []string{"note: only a user with admin=yes sees stuck read models and other readers"}
+		return []string{"note: to see stuck read models and other readers, a user needs " +
+			commands.NeedsInspectAll.String()}
 	}
 	return nil
 }

@@ -2,9 +2,12 @@ package tools
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"sierradb/client"
+	"sierradb/core/access"
+	"sierradb/node"
 )
 
 func TestStatus_NamesStuckReadersAndWhatItLacks(t *testing.T) {
@@ -46,8 +49,27 @@ func TestStatus_NamesTheFailureOfAReadModel(t *testing.T) {
 	}
 }
 
-func TestStatus_SaysThatOnlyAnAdminSeesReaders(t *testing.T) {
-	want := []string{"note: only a user with admin=yes sees stuck read models and other readers"}
+func TestStatus_ShowsReadersToWhoeverMayInspectAll(t *testing.T) {
+	for rights, seesReaders := range map[string]bool{"read=* inspect=*": true, "read=order-* inspect=*": false} {
+		users, err := access.Parse("default " + rights + "\n")
+		must(t, err)
+		addr := serving(t, node.Options{Buckets: 1, Users: users})
+		model, err := client.New(client.Options{Addr: addr, Name: "sales", Connections: 1})
+		must(t, err)
+		ask(t, model, "CLIENT", "REPORT", "INCOMPLETE")
+		out := runTool("status", addr).stdout
+		hasReader := strings.Contains(out, "stuck reader: user default, name sales")
+		if hasReader != seesReaders || strings.Contains(out, "a user needs") == seesReaders {
+			t.Errorf("with %s, status prints\n%s", rights, out)
+		}
+		must(t, model.Close())
+	}
+}
+
+func TestStatus_SaysWhichRightsShowReaders(t *testing.T) {
+	want := []string{
+		"note: to see stuck read models and other readers, a user needs admin=yes or both read=* and inspect=*",
+	}
 	if got := unseenReaders(&client.Error{Code: "NOPERM"}); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
