@@ -73,6 +73,7 @@ func (p *overviewPage) load(ctx context.Context, v *visit) error {
 	if err := p.Consumers.refresh(ctx, v, &g, user); err != nil {
 		return err
 	}
+	p.Verdict.Troubled = p.Consumers.Troubled
 	p.IsAdmin = user.Admin
 	p.ReadsNone = len(user.Read) == 0
 	if p.ReadsNone {

@@ -13,6 +13,7 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/client"
+	"sierradb/internal/health"
 	"sierradb/node/internal/activity"
 )
 
@@ -159,6 +160,24 @@ func TestTerminal_QuotesItsWords(t *testing.T) {
 		if got, err := exec.Command("sh", "-c", line).Output(); err != nil || string(got) != want {
 			t.Errorf("%s prints %s, %v, want %s", line, got, err, want)
 		}
+	}
+}
+
+func TestOverview_HeadlineCountsConsumersInTrouble(t *testing.T) {
+	s := newSite(t, "")
+	s.live("/")("The cluster is <span>healthy")
+	for i, want := range []string{"1 consumer needs attention", "2 consumers need attention"} {
+		s.do("EGROUP", "CREATE", i, "FROM", "0")
+		s.do("EGROUP", "PAUSE", i)
+		s.live("/")(want)
+	}
+	s.get("/", 200, "verdict troubled", "!The cluster is <span>healthy")
+
+	degraded := verdict{Verdict: health.Verdict{Grade: health.Degraded}, Troubled: 1}
+	html, err := frame{Name: "overview", Page: &overviewPage{Verdict: degraded}}.execute("content")
+	check(t, err)
+	if !strings.Contains(string(html), "The cluster is <span>degraded") {
+		t.Errorf("a consumer hides the fault of the cluster:\n%s", html)
 	}
 }
 

@@ -22,6 +22,7 @@ type verdict struct {
 	ArchiveAge   time.Duration
 	HasEvents    bool
 	Events       uint64 // that were ever appended
+	Troubled     int    // so many consumers need attention; only the overview counts them
 }
 
 func verdictOf(g *glance) verdict {
@@ -52,6 +53,9 @@ func (v verdict) Headline() string {
 	}
 	return v.Grade
 }
+
+// HasOnlyTroubledConsumers reports whether the headline has to name the consumers, since it would say that all is well.
+func (v verdict) HasOnlyTroubledConsumers() bool { return v.Grade == health.Healthy && v.Troubled > 0 }
 
 // Works says which requests succeed.
 func (v verdict) Works() string {
