@@ -26,7 +26,8 @@ const (
 func (c FailureCode) Advice() string {
 	switch c {
 	case Stuck:
-		return "Correct the read model, and deploy it. If that can't wait, call its skip with the event's id."
+		return "Correct the read model, and deploy it. If that can't wait, skip the transaction: the " +
+			"application's log has a ready SQL statement for that."
 	case Incomplete:
 		return "Events were trimmed before the read model got them. If its tables may lack them, let it allow deleted " +
 			"events, and start it again."

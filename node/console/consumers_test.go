@@ -74,8 +74,8 @@ func TestConsumers_AReadModelThatFailsHasItsCauseAndRemedy(t *testing.T) {
 	}
 	report("STUCK", poison, "KeyError at <stdin>:41")
 	for _, path := range []string{"/", "/consumers"} {
-		s.get(path, 200, "It fails on the transaction", "version=1", "KeyError at &lt;stdin&gt;:41", "call its skip",
-			"!own log")
+		s.get(path, 200, "It fails on the transaction", "version=1", "KeyError at &lt;stdin&gt;:41", "!own log",
+			"log has a ready SQL statement")
 	}
 	s.as("blind").get("/consumers", 200, "event?id="+poison, "KeyError", "!Poison", "!order-1")
 	report("INCOMPLETE")
