@@ -129,6 +129,12 @@ func TestConsumers_AGroupThatIsBehindNamesItsEvent(t *testing.T) {
 	}
 }
 
+func TestGroup_NoButtonSeemsToPauseIt(t *testing.T) {
+	s := newSite(t, "")
+	s.do("EGROUP", "CREATE", "billing", "FROM", "0")
+	s.get("/group?name=billing", 200, ">Freeze page</button>", "!>Pause</button>")
+}
+
 func TestConsumers_ShowPausesAndHeldStreams(t *testing.T) {
 	s := newSite(t, "")
 	s.do("EGROUP", "CREATE", "billing", "FROM", "0")

@@ -2,7 +2,7 @@
 import { addSample, setOld } from './charts.js';
 import { patchChildren } from './patch.js';
 
-const [content, state, pause, trouble, held] = ['content', 'state', 'pause', 'trouble', 'held']
+const [content, state, freeze, trouble, held] = ['content', 'state', 'freeze', 'trouble', 'held']
   .map((id) => document.getElementById(id));
 const rowLinks = () => [...content.querySelectorAll('tbody tr')].flatMap((row) => row.querySelector('a') ?? []);
 
@@ -11,7 +11,7 @@ const FRESH_MAX = 5000;
 const RETRY_EVERY = 3000;
 
 let source = null;
-let paused = false;
+let frozen = false;
 let pending = null; // the newest content, until the page shows all of it
 let rest = 0;
 let retry = 0;
@@ -87,8 +87,8 @@ function awaitMessage() {
 function connect() {
   source?.close();
   clearTimeout(retry);
-  pause.textContent = paused ? 'Resume' : 'Pause';
-  if (paused || document.hidden) return say('Paused');
+  freeze.textContent = frozen ? 'Unfreeze' : 'Freeze page';
+  if (frozen || document.hidden) return say('Frozen');
   source = new EventSource(location.href);
   awaitMessage();
   for (const kind of ['content', 'same', 'trouble']) source.addEventListener(kind, awaitMessage);
@@ -105,7 +105,7 @@ function connect() {
   source.addEventListener('ended', ({ data }) => {
     source.close();
     document.removeEventListener('visibilitychange', connect);
-    pause.hidden = true;
+    freeze.hidden = true;
     pending = null;
     held.textContent = '';
     content.replaceChildren();
@@ -118,10 +118,10 @@ function connect() {
   });
 }
 
-if (pause) {
-  pause.hidden = false;
-  pause.addEventListener('click', () => {
-    paused = !paused;
+if (freeze) {
+  freeze.hidden = false;
+  freeze.addEventListener('click', () => {
+    frozen = !frozen;
     connect();
   });
   document.addEventListener('visibilitychange', connect);

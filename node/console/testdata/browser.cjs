@@ -90,15 +90,15 @@ async function keyboard(page, append) {
   assert.match(await page.evaluate('document.activeElement.href'), /version=119/);
   await page.keyboard.press('Escape');
   await sees(page, 'WhileHeld');
-  await page.getByRole('button', { name: 'Pause' }).click();
-  await state(page, 'Paused');
-  await append('prices', 'WhilePaused', {});
+  await page.getByRole('button', { name: 'Freeze page' }).click();
+  await state(page, 'Frozen');
+  await append('prices', 'WhileFrozen', {});
   await page.keyboard.press('Enter');
-  await sees(page, 'WhilePaused');
+  await sees(page, 'WhileFrozen');
   await press(page, 'n');
   assert.equal(await page.locator('td').first().textContent(), '71');
   await press(page, 'p');
-  await sees(page, 'WhilePaused');
+  await sees(page, 'WhileFrozen');
 }
 
 async function causesAndEffects(page) {

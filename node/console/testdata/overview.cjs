@@ -125,9 +125,9 @@ async function ages(node, path) {
   await says(/^9 s old$/);
   await answer(10);
   await says(/^Live$/);
-  await page.locator('#pause').dispatchEvent('click');
+  await page.locator('#freeze').dispatchEvent('click');
   await page.clock.runFor(150_000);
-  await says(/^Paused, 2 min old$/);
+  await says(/^Frozen, 2 min old$/);
   await page.close();
 }
 
