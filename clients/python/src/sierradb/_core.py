@@ -260,9 +260,10 @@ class Commands:
                     if timeout is None and (code == "LOADING" or not self.met):
                         error.args = (f"{str(error).rstrip('.')}; {_NOT_UP}",)
                     raise outcome(error)
-                if not (has_logged or self._has_logged_outage):
+                is_first = not (has_logged or self._has_logged_outage)
+                has_logged = self._has_logged_outage = True  # before the log, during which other threads run
+                if is_first:
                     log.warning("still waiting for a server that answers: %s", error)
-                has_logged = self._has_logged_outage = True
                 began, silence = time.monotonic(), 0.0
             yield random.uniform(pause / 2, pause)  # so that calls which fail together don't come back together
             pause = min(2 * pause, 1.0)
