@@ -159,15 +159,15 @@ func decideOn[T any](
 		if attempts == decisionAttempts || !errors.Is(err, ErrMatched) && !errors.Is(err, ErrTooLarge) {
 			return placed, position, err
 		}
-		if err := c.awaitNextRound(ctx, StreamID{}, &pauses, err); err != nil {
+		if err := c.awaitNextRound(ctx, &pauses, nil, err); err != nil {
 			return nil, "", err
 		}
 	}
 }
 
 // awaitNextRound pauses after a refused decision, except after the first. It returns the refusal if the time is up.
-// The stream is zero for a decision by a query.
-func (c *Client) awaitNextRound(ctx context.Context, stream StreamID, pauses *backoff, refusal error) error {
+// A value from wake, which may be nil, ends the pause.
+func (c *Client) awaitNextRound(ctx context.Context, pauses *backoff, wake <-chan struct{}, refusal error) error {
 	if pauses.until.IsZero() {
 		*pauses = c.o.Retry.begin()
 		return nil
@@ -176,7 +176,7 @@ func (c *Client) awaitNextRound(ctx context.Context, stream StreamID, pauses *ba
 	if !ok {
 		return refusal
 	}
-	return c.pauseDecision(ctx, stream, pause)
+	return c.waitUnlessWoken(ctx, pause, wake)
 }
 
 // checkDecision refuses a decision that the prefixes of its own query would hide from the next one, or that has

@@ -46,8 +46,9 @@ func decideStreamOn[T any](
 ) (_ []Appended, position string, err error) {
 	ctx, span := c.startCall(ctx, "decide", stream.ID)
 	defer span.end(&err)
-	defer c.paused.wakeOne(stream)
+	defer c.losers.wakeOne(stream)
 	var pauses backoff
+	var wake <-chan struct{}
 	for {
 		input, next, err := read()
 		if err != nil {
@@ -74,7 +75,11 @@ func decideStreamOn[T any](
 		if !found || last+1 == next {
 			return nil, "", refusal // it is about another stream of the decision
 		}
-		if err := c.awaitNextRound(ctx, stream, &pauses, refusal); err != nil {
+		if wake == nil {
+			wake = c.losers.enter(stream)
+			defer c.losers.leave(stream)
+		}
+		if err := c.awaitNextRound(ctx, &pauses, wake, refusal); err != nil {
 			return nil, "", err
 		}
 	}
