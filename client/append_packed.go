@@ -9,7 +9,7 @@ import (
 	"sierradb/internal/base/varint"
 )
 
-// docs/reference/packed-pages.md defines the packed form of a transaction.
+// docs/internals/packed-pages.md defines the packed form of a transaction.
 const (
 	packedEventsMin  = 4 // outside a pipeline, fewer events gain nothing beside their round trip
 	packedTagsMax    = 255

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// docs/reference/packed-pages.md defines how due times are packed.
+// docs/internals/packed-pages.md defines how due times are packed.
 const (
 	packedHasDue  = packedTagsMax + 1
 	packedDueSize = 12

@@ -11,7 +11,7 @@ import (
 	"sierradb/commands/resp3"
 )
 
-// docs/reference/packed-pages.md has the format of an event's head.
+// docs/internals/packed-pages.md has the format of an event's head.
 const (
 	packedHeadMin   = 36
 	packedHeadTimed = packedHeadMin + 8 // with the commit time

@@ -275,5 +275,6 @@ func markdownCodes(b *strings.Builder) {
 	for _, c := range Codes {
 		fmt.Fprintf(b, "| `%s` | %s | %s |\n", c.Code, c.Outcome, c.Meaning)
 	}
-	b.WriteString("\nThe text after the code may change, except for [the parts that clients parse](error-texts.md).\n")
+	b.WriteString("\nThe text after the code may change, except for " +
+		"[the parts that clients parse](../internals/error-texts.md).\n")
 }

@@ -8,12 +8,13 @@ import (
 	"sierradb/internal/base/varint"
 )
 
-// With PACKED before the key, all events of a transaction are one argument. docs/reference/packed-pages.md defines the
+// With PACKED before the key, all events of a transaction are one argument. docs/internals/packed-pages.md defines the
 // format. Each event is turned back into the words of the plain form, so that both forms have the same parser, and
 // with it the same checks and errors.
 
 const notePackedAppend = "With PACKED directly before the partition key, all events are one binary argument, and the " +
-	"reply is shorter. Such a [packed append](packed-pages.md#packed-appends) is meant for client libraries."
+	"reply is shorter. Such a [packed append](../internals/packed-pages.md#packed-appends) is meant for " +
+	"client libraries."
 
 // addedPacked has to stay in the history: the Go client of 0.11.0 sends PACKED only if COMMAND DOCS has this text.
 var addedPacked = Change{"0.10.0", "Added PACKED."}

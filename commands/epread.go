@@ -36,8 +36,8 @@ var EPRead = Module{
 				About: "report in the field trimmed if the page has passed over a trimmed event"},
 		},
 		Notes: append([]string{
-			"EPREAD * is the usual way to feed a read model, and [positions.md](positions.md#advancing) describes " +
-				"the loop.",
+			"EPREAD * is the usual way to feed a read model, and " +
+				"[positions.md](../internals/positions.md#advancing) describes the loop.",
 			"A position gets WRONGPOS if it is from another store, or if the store has lost events that the reader has " +
 				"already got, as in a restore. With RESUME, the read [continues after the last surviving " +
 				"event](../operating/troubleshooting.md#wrongpos) instead. The reply's field `lost` then says which of the " +

@@ -28,7 +28,7 @@ var Hello = Module{
 		},
 		Returns: "A map with server, version, proto, id, mode, role, modules, peer_id, num_partitions, " +
 			"max_argument_bytes, max_command_bytes and packed_pages. peer_id survives a restart of the node. " +
-			"packed_pages is 1: the node has [packed pages](packed-pages.md).",
+			"packed_pages is 1: the node has [packed pages](../internals/packed-pages.md).",
 		Examples: []string{"HELLO 3"},
 		Errors:   []Code{Syntax, InvalidArg, NoProto, WrongPass},
 	},

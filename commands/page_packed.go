@@ -12,7 +12,7 @@ import (
 )
 
 // A packed page has a few strings in place of a list of maps, so that a client decodes it with a few calls of its
-// runtime. docs/reference/packed-pages.md defines the format.
+// runtime. docs/internals/packed-pages.md defines the format.
 
 const (
 	// packedVersion is what HELLO reports. Fields can be added to a page without a new version.
@@ -27,7 +27,7 @@ const usagePacked = "[PACKED [WITHPOSITIONS]]"
 
 var argPacked = Arg{
 	Name: "packed", Token: "PACKED", Type: "block", Optional: true,
-	About: "return a [packed page](packed-pages.md), which is faster to decode than a list of maps",
+	About: "return a [packed page](../internals/packed-pages.md), which is faster to decode than a list of maps",
 	Args: []Arg{{
 		Name: "withpositions", Token: "WITHPOSITIONS", Type: "pure-token", Optional: true,
 		About: "a packed page also has the position of each event",

@@ -94,7 +94,7 @@ func (e *positionEncoder) patch(bucket int, at event.Place) bool {
 	return true
 }
 
-// appendPlainPlace appends a place without padding, as docs/reference/positions.md specifies it.
+// appendPlainPlace appends a place without padding, as docs/internals/positions.md specifies it.
 func appendPlainPlace(b []byte, at event.Place) []byte {
 	b = binary.AppendUvarint(b, at.Segment)
 	if at.Segment == 0 {

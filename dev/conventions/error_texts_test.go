@@ -15,7 +15,7 @@ var (
 	strictCause    = regexp.MustCompile(`^(%w: )?STRICT: [^;%]+;`)
 )
 
-// errorTextFaults checks the errors of docs/reference/error-texts.md that are worded in many places, and counts them.
+// errorTextFaults checks the errors of docs/internals/error-texts.md that are worded in many places, and counts them.
 func errorTextFaults(name, source string) (faults []string, checked int) {
 	for _, call := range errorfCall.FindAllStringSubmatch(joinedLiterals.ReplaceAllString(source, ""), -1) {
 		text := call[1]
@@ -35,7 +35,7 @@ func errorTextFaults(name, source string) (faults []string, checked int) {
 		}
 		checked++
 		if !ok {
-			faults = append(faults, fmt.Sprintf("%s: clients would misread %q: see docs/reference/error-texts.md", name, text))
+			faults = append(faults, fmt.Sprintf("%s: clients would misread %q: see docs/internals/error-texts.md", name, text))
 		}
 	}
 	return faults, checked

@@ -1,4 +1,4 @@
-/** The packed form of a transaction, which docs/reference/packed-pages.md defines. */
+/** The packed form of a transaction, which docs/internals/packed-pages.md defines. */
 import type { Sent } from './event.js';
 import { isUuid } from './id-from.js';
 

@@ -262,7 +262,7 @@ func (cn *Conn) replyArrived(f *frame) {
 	cn.client.answered(req)
 }
 
-// Clients ask for pages in any form. A packed page is decoded as docs/reference/packed-pages.md says, and turned into
+// Clients ask for pages in any form. A packed page is decoded as docs/internals/packed-pages.md says, and turned into
 // the list of maps that it stands for. So every check of a page holds for all forms.
 
 // pageForm is how a reply to EREAD or EPREAD shows its events.

@@ -1,4 +1,4 @@
-"""The packed form of a transaction, which docs/reference/packed-pages.md defines."""
+"""The packed form of a transaction, which docs/internals/packed-pages.md defines."""
 
 import struct
 from collections.abc import Sequence

@@ -16,7 +16,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.UUID;
 
-/** Decodes the events in replies, plain or packed. docs/reference/packed-pages.md defines the packed form. */
+/** Decodes the events in replies, plain or packed. docs/internals/packed-pages.md defines the packed form. */
 final class Events {
     private static final int HEAD_MIN = 36; // a server of 0.11 sends no commit time behind that
     private static final int DUE_SIZE = 12;

@@ -9,7 +9,7 @@ import java.util.List;
 import java.util.UUID;
 import java.util.stream.IntStream;
 
-/** The events of a transaction as one argument. docs/reference/packed-pages.md defines that form. */
+/** The events of a transaction as one argument. docs/internals/packed-pages.md defines that form. */
 final class PackedEvents {
     private static final int EVENTS_MIN = 4; // fewer events gain nothing beside their round trip
     private static final int BYTES_MAX = 64 << 20;
