@@ -16,6 +16,8 @@ from go_reference import go_reference
 from lists import with_strict_lists
 
 HERE = Path(__file__).parent
+MANUAL = "docs/README.md"
+INTERNALS = "docs/internals/README.md"
 PICTURES = {".png", ".svg"}
 GO_PACKAGES = ["client", "client/clienttest", "node/embedded"]
 # deploy/site/build writes these after the manual, over the pages that stand in for them.
@@ -91,14 +93,19 @@ def references() -> str:
     return " | ".join(f"**[{language}](../../api/{folder}/index.md)**" for folder, language in languages.items())
 
 
-def navigation() -> list[object]:
-    """Each section of the manual's index is one of the navigation, with all pages that it links to."""
-    sections: list[object] = [{"Overview": "README.md"}, {"All pages": "docs/README.md"}]
-    for section in Path("docs/README.md").read_text("utf-8").split("\n## ")[1:]:
+def sections_of(index: Path) -> list[object]:
+    """Each section of an index is one of the navigation, with the pages that it links to as a whole."""
+    sections: list[object] = []
+    for section in index.read_text("utf-8").split("\n## ")[1:]:
         links = re.findall(r"\[([^\]]+)\]\(([^)#]+\.md)\)", section)
-        pages = [{" ".join(title.split()): os.path.normpath(f"docs/{path}")} for title, path in links]
-        sections.append({section.partition("\n")[0]: pages})
+        pages = [(" ".join(title.split()), os.path.normpath(index.parent / path)) for title, path in links]
+        sections.append({section.partition("\n")[0]: [{title: page} for title, page in pages if page != INTERNALS]})
     return sections
+
+
+def navigation() -> list[object]:
+    internals = [{"All pages": INTERNALS}, *sections_of(Path(INTERNALS))]
+    return [{"Overview": "README.md"}, {"All pages": MANUAL}, *sections_of(Path(MANUAL)), {"Internals": internals}]
 
 
 def main(folder: Path) -> None:

@@ -1,4 +1,4 @@
-# stage.py adds the navigation, which it takes from docs/README.md.
+# stage.py adds the navigation, which it takes from docs/README.md and docs/internals/README.md.
 site_name: SierraDB
 docs_dir: pages
 site_dir: site
