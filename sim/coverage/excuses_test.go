@@ -36,9 +36,10 @@ func TestExcuses_StandInTheManual(t *testing.T) {
 		}
 		isLoss := slices.Contains(losses, e.Name)
 		isProminent := e.Page == "guarantees.md" || strings.HasPrefix(e.Page, "operating/")
-		if isLoss && !isProminent || !isLoss && e.Page != "reference/exceptions.md" {
+		isRare := e.Page == "internals/faults.md" || e.Page == "reference/exceptions.md"
+		if isLoss && !isProminent || !isLoss && !isRare {
 			t.Errorf("%s quotes %s: a loss of events belongs in guarantees.md or on a task page, and others in "+
-				"reference/exceptions.md", e.Name, e.Page)
+				"internals/faults.md or reference/exceptions.md", e.Name, e.Page)
 		}
 		if coverage.Meaning(e.Property) == "" {
 			t.Errorf("%s: no property is called %q", e.Name, e.Property)
