@@ -113,8 +113,8 @@ var EGroup = Module{
 				"the field `run`. A further move with the same name keeps that end, and one with another name replaces the run.",
 			"MOVE makes all receipts of workers void, but does not stop their handlers: pause the group first to avoid an " +
 				"overlap. Each MOVE moves the group anew, so after the error TIMEOUT, see with DRYRUN whether it has moved.",
-			"PAUSE [stops the deliveries](../guides/consumer-groups.md#pause-a-group) of a group, until RESUME or until the " +
-				"time that UNTIL or FOR gives. EGREAD then waits as if the group had no events. Workers keep the events that " +
+			"PAUSE [stops the deliveries](../operating/consumer-groups.md#pause-a-group) of a group, until RESUME or until " +
+				"the time that UNTIL or FOR gives. EGREAD then waits as if the group had no events. Workers keep the events that " +
 				"they hold, and can still answer for them. The reply comes when all buckets have stopped. After the error " +
 				"TIMEOUT, repeat the command.",
 			"PAUSE never shortens a pause, so a worker can't end that of an operator. If FOR extends a running pause, it " +
@@ -122,7 +122,7 @@ var EGroup = Module{
 			"RESUME ends any pause, and does nothing if the group is not paused. After the error TIMEOUT, repeat the command.",
 			"LIST lists the groups that the user may use, with their settings. With ALL, it fails with NOPERM if the " +
 				"list would lack a group for streams that the user may write.",
-			"STATE returns the settings of a group, and [how far it has got](../guides/consumer-groups.md#watch-a-group).",
+			"STATE returns the settings of a group, and [how far it has got](../operating/consumer-groups.md#watch-a-group).",
 			"STATE with EVENT says what the group has done with one event. It says `done` only if a worker has acknowledged " +
 				"the event, and that is stored. An event that is trimmed, or that the user may not read, gets NOTFOUND.",
 			"CONSUMERS lists the group's workers: each one that holds events, or has sent a request in the last 30 seconds " +

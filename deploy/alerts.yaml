@@ -529,7 +529,7 @@ groups:
           summary: "Group {{ $labels.group }} is behind, and does not catch up"
           description: >-
             Check with EGROUP CONSUMERS that the group has workers, and with EGROUP PENDING whether one of them hangs.
-            Otherwise add workers. See "Watch a group" in docs/guides/consumer-groups.md.
+            Otherwise add workers. See "Watch a group" in docs/operating/consumer-groups.md.
 
       - alert: SierraGroupPaused
         expr: max by (job, group) (max_over_time(sierradb_group_paused[2m])) > 0
@@ -540,7 +540,7 @@ groups:
           description: >-
             The log of the node that took the command says who has paused the group. If an operator has, send EGROUP
             RESUME when the cause is fixed. If the workers keep pausing it, check the service that they call. See
-            "Pause a group" in docs/guides/consumer-groups.md.
+            "Pause a group" in docs/operating/consumer-groups.md.
 
       - alert: SierraGroupPostpones
         expr: max by (job, group) (sierradb_group_delayed_seconds) > 3600
@@ -570,7 +570,7 @@ groups:
           summary: "Group {{ $labels.group }} has parked events"
           description: >-
             Read the reasons with EGROUP PARKED, fix the worker, and send EGROUP REPLAY. See "Parked events" in
-            docs/guides/consumer-groups.md.
+            docs/operating/consumer-groups.md.
 
       - alert: SierraGroupHolds
         expr: max by (job, group) (sierradb_group_held_streams) > 0
@@ -580,7 +580,7 @@ groups:
           summary: "Group {{ $labels.group }} delivers nothing of the streams that its parked events hold back"
           description: >-
             Replay or discard the events that EGROUP PARKED lists. If the jobs of a stream are independent, send EGROUP
-            UPDATE with ONPARK OVERTAKE for later ones. See "Parked events" in docs/guides/consumer-groups.md.
+            UPDATE with ONPARK OVERTAKE for later ones. See "Parked events" in docs/operating/consumer-groups.md.
 
       - alert: SierraGroupMisses
         expr: delta(max by (job, group) (sierradb_group_missed_events)[1h:1m]) > 0
@@ -589,7 +589,7 @@ groups:
           summary: "Events were deleted before group {{ $labels.group }} had handled them"
           description: >-
             Add workers to the group, or let the retention policy keep events for longer. See "Watch a group" in
-            docs/guides/consumer-groups.md.
+            docs/operating/consumer-groups.md.
 
       - alert: SierraCertificateExpires
         expr: sierradb_certificate_expiry_timestamp_seconds - time() < 14 * 86400

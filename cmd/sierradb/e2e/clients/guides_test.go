@@ -66,7 +66,7 @@ func TestGuides(t *testing.T) {
 
 var typedWord = regexp.MustCompile(`'[^']*'|<[^>]*>|\S+`)
 
-// TestGroupsGuide sends the plain commands of the page over one connection.
+// TestGroupsGuide sends the plain commands of the pages on consumer groups over one connection.
 func TestGroupsGuide(t *testing.T) {
 	slowtest.Skip(t)
 	c := e2e.Dial(t, e2e.Start(t, "").Addr)
@@ -74,7 +74,11 @@ func TestGroupsGuide(t *testing.T) {
 	const id = "3f2b8c1e-5d0b-4a53-9f0e-2f1d6a7b9c44"
 	c.Must(t, "EAPPEND", "order-1", "Placed", "EVENT_ID", id)
 	values := map[string]string{"<the event's id>": id, "<the time>": "1767225600000"}
-	for _, block := range e2e.BlocksOf(e2e.ReadPage(t, guidesFolder+"consumer-groups.md")) {
+	_, plain, _ := strings.Cut(e2e.ReadPage(t, guidesFolder+"redis-libraries.md"), "## Work in a consumer group")
+	plain, _, _ = strings.Cut(plain, "\n## ")
+	guide := e2e.ReadPage(t, guidesFolder+"consumer-groups.md")
+	operating := e2e.ReadPage(t, guidesFolder+"../operating/consumer-groups.md")
+	for _, block := range e2e.BlocksOf(guide + operating + plain) {
 		if block[1] != "redis" {
 			continue
 		}

@@ -6,7 +6,7 @@ from ledger import CLOCK_ERROR
 from steps import Steps, nothing
 from waiting import Fault, until
 
-PAGE = "guides/consumer-groups.md"
+PAGE = "operating/consumer-groups.md"
 
 
 def replay_in_each_group(steps):

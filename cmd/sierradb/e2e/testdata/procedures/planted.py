@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 RESTORE = "operating/backup-and-restore.md"
 CHANGES = "guides/changes.md"
-GROUPS = "guides/consumer-groups.md"
+GROUPS = "operating/consumer-groups.md"
 IMPORT = "guides/import-export.md"
 
 
