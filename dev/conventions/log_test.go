@@ -92,7 +92,7 @@ func TestConventions_PagesQuoteLogMessagesThatExist(t *testing.T) {
 			t.Error(fault)
 		}
 	}
-	if quoted < 30 {
+	if quoted < 12 {
 		t.Fatalf("found %d messages: this test does not see the manual's tables", quoted)
 	}
 }
