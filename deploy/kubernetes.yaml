@@ -1,4 +1,7 @@
 # Three nodes or more, with users, for Kubernetes 1.28 or newer. docs/operating/kubernetes.md says how to install and update them.
+# Alone, without kustomization.yaml, this file has neither TLS nor an archive. In the commands of that page, then use
+# `cat deploy/kubernetes.yaml` in place of `kubectl kustomize deploy`. Such nodes accept logins only from private
+# addresses. If your pods have other addresses, add their network to SIERRA_CONTAINER_TRUSTED below.
 apiVersion: v1
 kind: Service
 metadata:
