@@ -30,6 +30,8 @@ type Options struct {
 	// appends the others, so that neither wait for each other. Raw commands use any that is idle. A new connection is
 	// opened only when all others are busy, and all but one are closed when they are idle. Subscriptions and reads that
 	// block use connections of their own.
+	//
+	// A connection counts as idle after 10 to 20 seconds without a command.
 	Connections int
 	// Inflight is how many commands may be without a reply on a connection, 1,024. That is also
 	// the default limit of a node. Further commands wait.
@@ -38,10 +40,19 @@ type Options struct {
 	// AppendToLeaders sends each append to the node that leads its bucket, which spares a cluster the forwarding. It
 	// takes one more connection to each node that leads. If a leader can't be reached, its appends take the usual way,
 	// as pipelines and all other commands do. An append still comes after all that this client has appended or read.
+	//
+	// For that, the append carries a tick: see the command ETICK. If the client has read at its usual node, it must first
+	// ask that node for the tick.
 	AppendToLeaders bool
 	// DisableRoutedReads sends all reads to the client's usual node. By default, the reads of a stream go to the leader of
 	// its bucket if the usual node has no replica of it, on the same connections as AppendToLeaders. That covers scans,
 	// versions, aggregates and decisions of one stream, and keeps every guarantee of order.
+	//
+	// If that leader is unreachable, or silent for half a second, the read goes to the usual node. The client looks for
+	// the leader at the addresses in Addr. It also tries the addresses that the nodes report, if TLS verifies them, or if
+	// it has reached its usual node at the reported address, so that no tunnel or proxy is in between. A server gets the
+	// password only after it has shown the id of the expected node. If no address works, the usual node serves all reads,
+	// and the client logs no warning.
 	DisableRoutedReads bool
 	// RouteReads has no effect: reads are routed unless DisableRoutedReads is set.
 	RouteReads bool

@@ -59,7 +59,16 @@ export type ClientOptions = Login & Correlating & {
   patience?: Duration | number | undefined;
   /** Puts the texts of errors from codecs, handlers and their SQL into logs and spans. They may quote events' data. */
   logErrorTexts?: boolean | undefined;
-  /** `false` sends all reads to the usual node, also those of the buckets that it lacks. */
+  /**
+   * `false` sends all reads to the usual node, also those of the buckets that it lacks.
+   *
+   * By default, a busy client reads a stream of such a bucket at the bucket's leader. If that leader is unreachable, or
+   * silent for half a second, the read goes to the usual node. The client looks for the leader at the addresses in its
+   * URL. It also tries the addresses that the nodes report, if TLS verifies them, or if it has reached its usual node
+   * at the reported address, so that no tunnel or proxy is in between. A server gets the password only after it has
+   * shown the id of the expected node. If no address works, the usual node serves all reads, and the client logs no
+   * warning.
+   */
   routeReads?: boolean | undefined;
   /** Has no effect: every client is strict, and refuses `false`. */
   strict?: boolean | undefined;
@@ -82,6 +91,13 @@ const pagingOptions = ['stream', 'streams', 'partitionKey', 'partition', 'prefix
  *
  * A likely mistake throws, such as an unknown option, or a prefix that ends with a wildcard. A call that means it
  * passes `strict: false`.
+ *
+ * A call is retried after a lost connection, and after BUSY, UNAVAILABLE, NOTLEADER, TIMEOUT and DBOPFAILED. The client
+ * gives a connection up if its node neither sends nor takes a byte for 15 seconds. With several addresses, that time is
+ * 5 seconds.
+ *
+ * Concurrent reads share one pipelined connection, and concurrent appends another. The second is closed after 10 to 20
+ * idle seconds.
  */
 export class SierraDB<E extends Events = Events> {
   readonly #nodes: Nodes;
@@ -690,7 +706,12 @@ export class SierraDB<E extends Events = Events> {
     return this.#shared.askRaw(words, false);
   }
 
-  /** `execute` for a command that only reads, or carries the ids of its events. It is retried as an append is. */
+  /**
+   * `execute` for a command that only reads, or carries the ids of its events. It is retried as an append is.
+   *
+   * It is not retried after DBOPFAILED: a custom command may have failed after its write, and a successful retry would
+   * hide that.
+   */
   executeRepeatable<Reply = unknown>(...words: Word[]): Promise<Reply> {
     return this.#shared.askRaw(words, true);
   }

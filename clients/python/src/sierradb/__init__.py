@@ -192,7 +192,19 @@ class SierraDB:
     a request. `tracing` runs each handler in a span, and writes the current span into the events of `once`: see
     `sierradb.otel`.
 
-    `route_reads=False` sends all reads to the usual node, also those of the buckets that it lacks."""
+    `route_reads=False` sends all reads to the usual node, also those of the buckets that it lacks.
+
+    By default, a busy client reads a stream of such a bucket at the bucket's leader. If that leader is unreachable, or
+    silent for half a second, the read goes to the usual node. The client looks for the leader at the addresses in its
+    URL. It also tries the addresses that the nodes report, if TLS verifies them, or if it has reached its usual node at
+    the reported address, so that no tunnel or proxy is in between. A server gets the password only after it has shown
+    the id of the expected node. If no address works, the usual node serves all reads, and the client logs no warning.
+
+    A call is retried after a lost connection, and after BUSY, UNAVAILABLE, NOTLEADER, TIMEOUT and DBOPFAILED. The
+    client gives a connection up if its node neither sends nor takes a byte for 15 seconds. With several addresses, a
+    lower `patience` shortens that time.
+
+    Each thread has a connection of its own. Additional connections are closed after 10 to 20 idle seconds."""
 
     def __init__(
         self,
@@ -885,7 +897,10 @@ class SierraDB:
         """Sends any command, and returns the reply as redis-py gives it. Once the command may have been carried out, it
         is not sent again, and its error is also an `Unknown`. A `repeatable` command is retried as an append is: it
         only reads, or carries the ids of its events. The connection is shared, so the command must neither block nor
-        change its state."""
+        change its state.
+
+        Even a repeatable command is not retried after DBOPFAILED: a custom command may have failed after its write, and
+        a successful retry would hide that."""
         return next(self._drive(self._commands.execute(words, repeatable)))
 
     def close(self) -> None:

@@ -72,7 +72,11 @@ class ReadModel(AsyncReadModel):
 
 
 class SierraDB:
-    """`sierradb.SierraDB` for asyncio, with the same options and methods. Deciders and handlers may be `async`."""
+    """`sierradb.SierraDB` for asyncio, with the same options and methods. Deciders and handlers may be `async`.
+
+    A client works with one event loop at a time, and opens up to 32 connections for its calls. The reads of one turn of
+    the loop share a pipeline, and so do its appends, so start many calls at once for the highest rate. A raw or a large
+    command goes alone."""
 
     def __init__(
         self,

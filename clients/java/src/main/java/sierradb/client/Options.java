@@ -96,6 +96,10 @@ public final class Options {
     /**
      * Sets how long a call keeps trying, also while the cluster is not up yet. The default is 30 seconds, but 2 seconds
      * until the client has reached a node. Each node gets at least one try of a second.
+     *
+     * <p>A call is retried after a lost connection, and after BUSY, UNAVAILABLE, NOTLEADER, TIMEOUT and DBOPFAILED. The
+     * client gives a connection up if its node neither sends nor takes a byte for 15 seconds. With several addresses,
+     * that time is 4 seconds.
      */
     public Options patience(Duration time) {
         if (time.isNegative()) {
@@ -111,6 +115,8 @@ public final class Options {
      * Sets how many connections the calls use at once; 64 by default. Further calls wait. Many concurrent reads share
      * a few connections, and so do many small appends. Followers, workers and {@link Pages} have their own connections,
      * which don't count.
+     *
+     * <p>A raw command goes alone. Additional connections are closed after 10 to 20 idle seconds.
      */
     public Options maxConnections(int count) {
         if (count < 1) {
@@ -144,6 +150,9 @@ public final class Options {
      * Sets whether each append goes to the node that leads its bucket, which spares a cluster the forwarding; false by
      * default. If a leader can't be reached, its appends take the usual way, as all other calls do. An append still
      * comes after all that this client has appended or read.
+     *
+     * <p>For that, the append carries a tick: see the command ETICK. If the client has read at its usual node, it must
+     * first ask that node for the tick.
      */
     public Options appendToLeaders(boolean enabled) {
         Options o = copy();
@@ -155,6 +164,12 @@ public final class Options {
      * Sets whether the reads of a stream go to the leader of its bucket if the client's usual node has no replica of
      * it; true by default. That covers reads, versions, aggregates and decisions of one stream, and keeps every
      * guarantee of order.
+     *
+     * <p>If that leader is unreachable, or silent for half a second, the read goes to the usual node. The client looks
+     * for the leader at the addresses in its URL. It also tries the addresses that the nodes report, if TLS verifies
+     * them, or if it has reached its usual node at the reported address, so that no tunnel or proxy is in between. A
+     * server gets the password only after it has shown the id of the expected node. If no address works, the usual node
+     * serves all reads, and the client logs no warning.
      */
     public Options routeReads(boolean enabled) {
         Options o = copy();

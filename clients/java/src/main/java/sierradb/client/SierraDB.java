@@ -431,7 +431,12 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
         return pool.execute(new Command(command).add(arguments), Call.Kind.AT_MOST_ONCE);
     }
 
-    /** Sends a command that only reads, or carries the ids of its events, and retries it as an append. */
+    /**
+     * Sends a command that only reads, or carries the ids of its events, and retries it as an append.
+     *
+     * <p>It is not retried after DBOPFAILED: a custom command may have failed after its write, and a successful retry
+     * would hide that.
+     */
     public Reply executeRepeatable(String command, Object... arguments) {
         return pool.execute(new Command(command).add(arguments), Call.Kind.RAW_REPEATABLE);
     }
