@@ -21,6 +21,9 @@ import (
 // The iterator has a connection of its own. It reconnects when that is lost, and ends with an error: that of ctx when
 // that ends, [ErrClosed], or one that waiting cannot cure. At most 1,024 events are read ahead of the loop, and some 16
 // MB of them; with UntilEnd, the rest of the current page and the next one.
+//
+// So a slow loop delays no other client, and the server reports its lag. The user needs the right to read the selected
+// streams or the prefix.
 func (c *Client) Follow(ctx context.Context, what Selection, position string) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		if err := what.check(c); err != nil {

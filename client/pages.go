@@ -17,6 +17,8 @@ import (
 // The events have no More of their own, and with WithStrict(false), which is faster, no Position either. They
 // may share memory, so a program that keeps one of them, or one of its fields, keeps the whole page: copy what you
 // keep. The client never reuses that memory. It reads one page ahead of the loop.
+//
+// A loop that starts at the end of the store yields no page until the position moves.
 func (c *Client) Pages(ctx context.Context, what Selection, position string) iter.Seq2[Page, error] {
 	return func(yield func(Page, error) bool) {
 		// A program that stores the empty position of an event would begin again at each start.

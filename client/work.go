@@ -78,6 +78,14 @@ const concurrencyMax = 1000
 // When ctx ends, each running Handle finishes, because its context does not end with ctx. The worker starts no further
 // event, and returns the others to the group. That stop costs no event a try, while [Client.Close] counts as a failure
 // of the events that the worker has. Work returns only when no Handle is running.
+//
+// The worker renews its leases about once a second. If it has lost one, it starts no further event of that stream, but
+// still sends the result of a running handler to the group. One read takes at most 100 events for each handler that may
+// run at once, and 1,000 in all. An event that the worker can't decode is a failed try. The wait of [Later] lasts at
+// least 100 milliseconds, and does not count as lag.
+//
+// A stopped worker ends within a second after its handlers have returned. If its node does not answer, that can take up
+// to about 45 seconds with the default timeouts.
 func (c *Client) Work(ctx context.Context, w Worker) error {
 	if w.Handle == nil {
 		return &Error{Code: "INVALIDARG", Text: "the Worker has no Handle: set the function that handles an event"}

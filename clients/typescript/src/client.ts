@@ -342,6 +342,10 @@ export class SierraDB<E extends Events = Events> {
    *
    * An event that was appended after the reply to another one, or after reading it, comes after
    * that one, whatever their streams.
+   *
+   * The user needs the right to read the streams or the prefix. With `streams`, the client sends each id as a prefix,
+   * so order-1 and order-2 need a right such as `read=order-*`, and more than 64 streams need `read=*`. A slow loop
+   * delays no other client, because it reads only a little ahead. The server reports its lag.
    */
   follow(position?: string, what: Following = {}): AsyncGenerator<Event<E>> {
     return this.#loop(what, (connection) => this.#follow(connection, position, what));
@@ -351,6 +355,9 @@ export class SierraDB<E extends Events = Events> {
    * `follow` in pages of up to 1,000 events, each page with one position: the fast way to rebuild a read model. The events parse
    * `data` and `metadata` at their first use. A page without events takes the place of `onPassed`. With
    * `strict: false`, the events have no positions of their own, which is faster.
+   *
+   * A page may end inside a transaction. A loop that starts at the end of the store yields no page until the position
+   * moves. The events of a page share one Buffer, which stays in memory for as long as you keep one of them.
    */
   pages(position?: string, what: Paging = {}): AsyncGenerator<Page<E>> {
     return this.#loop(what, (connection) => this.#pages(connection, position, what));
@@ -542,6 +549,17 @@ export class SierraDB<E extends Events = Events> {
    * Calls `handle` with events of a group, until `signal` or `close`: those of a stream in order, and each at least
    * once. Up to `concurrency` calls run at once, by default one. If `handle` throws or returns an error, the event
    * comes again. See also `Later`, `Park` and `once`.
+   *
+   * The worker renews its leases about once a second. If it has lost one, it starts no further event of that stream,
+   * but still sends the result of a running handler to the group. One read takes at most 100 events for each handler
+   * that may run at once, and 1,000 in all. An event that the worker can't decode is a failed try. The wait of `Later`
+   * lasts at least 100 milliseconds, and does not count as lag. A handler that returns events has failed, because
+   * nothing appends them: use `once`. The worker waits for a call of `once` that its handler has not awaited.
+   *
+   * An event that may have crashed a worker, or has its last try, runs alone: the worker first releases its other
+   * events, and waits for the running handlers. An error that ends the worker, such as NOPERM, first lets the running
+   * handlers finish. A stopped worker ends within a second after its handlers have returned. If its node does not
+   * answer, that can take about 6 seconds.
    */
   async work(group: string, handle: (job: Leased<E>) => unknown, how: Working<E> = {}): Promise<void> {
     checkCallback('handle', handle);

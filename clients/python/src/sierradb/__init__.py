@@ -492,7 +492,11 @@ class SierraDB:
         over trimmed events of its prefixes. Erased events don't count.
 
         An event that was appended after the reply to another one, or after reading it, comes
-        after that one, whatever their streams."""
+        after that one, whatever their streams.
+
+        The user needs the right to read the streams or the prefix. With `streams`, the client sends each id as a
+        prefix, so order-1 and order-2 need a right such as `read=order-*`, and more than 64 streams need `read=*`. A
+        slow loop delays no other client, because it reads only a little ahead. The server reports its lag."""
         refuse_deferred("on_passed", on_passed)
         refuse_deferred("on_lost", on_lost)
         only = narrowing(self._commands.strictness, partition, prefix, events, query, strict)
@@ -520,7 +524,10 @@ class SierraDB:
     ) -> Iterator[Page]:
         """`follow` in pages of up to 1,000 events, each page with one position: the fast way to rebuild a read model.
         A page without events takes the place of `on_passed`. With `strict=False`, the events have no positions of
-        their own, which is faster."""
+        their own, which is faster.
+
+        A page may end inside a transaction. A loop that starts at the end of the store yields no page until the
+        position moves."""
         only = narrowing(self._commands.strictness, partition, prefix, events, query, strict)
         what = select(stream, streams, partition_key, partition, only)
         refuse_deferred("on_lost", on_lost)
@@ -832,7 +839,16 @@ class SierraDB:
 
         With `until_end`, the loop ends when all events of the group are done or parked, also those that are delayed or
         not yet due. `close`, and an outage that outlasts the patience, then make it raise. `ids_of` names the group
-        that this one replaces: `once` derives its ids from that name, and so knows what that group has done."""
+        that this one replaces: `once` derives its ids from that name, and so knows what that group has done.
+
+        The worker renews its leases about once a second. If it has lost one, it starts no further event of that stream,
+        but still sends the result of a running handler to the group. One read takes at most 100 events for each handler
+        that may run at once, and 1,000 in all. An event that the worker can't decode is a failed try. The wait of
+        `Later` lasts at least 100 milliseconds, and does not count as lag.
+
+        An event that may have crashed a worker, or has its last try, runs alone: the worker first releases its other
+        events, and waits for the running handlers. A stopped worker ends within a second after its handlers have
+        returned. If its node does not answer, that can take up to about 45 seconds with the default timeouts."""
         open_own = partial(self._open, self._waiting)
         host = _worker.Host(self._commands, self._correlating.tracing, Threads(), self._ask, open_own)
         worker = _worker.Worker(

@@ -257,6 +257,10 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
      * Returns the selected events after a position, in pages for the calling thread to loop over. Events come in order,
      * a cause before its effect. Close the result.
      *
+     * <p>A page may end inside a transaction. A loop that starts at the end of the store yields no page until the
+     * position moves. A slow loop delays no other client, because it reads only a little ahead. The server reports its
+     * lag.
+     *
      * @throws SierraException {@code WRONGPOS} if the position belongs to another store, or to a history that a restore
      *     has undone (see {@link Selection#onLost(java.util.function.Consumer)}); {@code INVALIDARG} if it belongs to
      *     another selection; {@code NOPERM} if the user may not read all selected streams

@@ -10,6 +10,15 @@ import java.util.concurrent.atomic.AtomicReference;
  * The threads that handle the events of a {@link Group}. A worker renews its leases in the background, never begins an
  * event whose lease has ended, and outlasts any outage. It stops if a node reports a permanent error or the handler
  * throws an {@link Error}; that is logged, and completes {@link #done()} when the running handlers have ended.
+ *
+ * <p>The worker renews its leases about once a second. If it has lost one, it starts no further event of that stream,
+ * but still sends the result of a running handler to the group. One read takes at most 100 events for each handler that
+ * may run at once, and 1,000 in all. An event that the worker can't decode is a failed try. The wait of a
+ * {@link LaterException} lasts at least 100 milliseconds, and does not count as lag. The worker waits for a call of
+ * {@link Once} that its handler has left running.
+ *
+ * <p>A stopped worker ends within a second after its handlers have returned. If its node does not answer, that can take
+ * up to about 45 seconds with the default timeouts.
  */
 public final class Worker implements AutoCloseable {
     // This bounds how long an idle worker takes to stop.
