@@ -22,6 +22,9 @@ type Aggregate[S any] struct {
 	Snapshots Snapshots
 	// TrustSnapshots lets loads use a snapshot that the client of another language has marked as inexact, because a part
 	// of the state came back changed. If that part affects a result, loads are wrong. This client marks no snapshot.
+	//
+	// If the option was a mistake, remove it and change the revision, because later snapshots were computed from a wrong
+	// state.
 	TrustSnapshots bool
 	// AllowDeleted passes over trimmed and erased events, in place of returning [ErrIncompleteHistory].
 	AllowDeleted bool

@@ -101,6 +101,9 @@ func (c *Client) AppendUnless(
 // If decide returns no events or an error, nothing is appended, and Decide returns that error. If other writers win for
 // as long as [Retry] allows, the error is a [*MatchedError]. A lost reply never makes a decision count twice: its
 // events are sent again with the same ids, and the other errors are those of [Client.Append].
+//
+// Decide also fails if an operator has accepted a loss of events in the partition. Then call [Client.Find] from the
+// sequence that the error [ErrRead] names, and [Client.AppendUnless].
 func (c *Client) Decide(
 	ctx context.Context, key string, q Query, decide func(matching []Event) ([]NewEvent, error),
 ) (_ []Appended, position string, _ error) {

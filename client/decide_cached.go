@@ -52,6 +52,8 @@ func NewCache[S any](initial func() S, evolve func(state S, e Event) (S, error))
 
 // Save calls store with the state and its checkpoint, which together are a snapshot for [Cache.Restore]. The state may
 // change once store has returned.
+//
+// If you store the state as JSON, it must come back unchanged, which the client does not check for a cache.
 func (c *Cache[S]) Save(store func(state S, checkpoint string) error) error {
 	c.turn <- struct{}{}
 	defer c.endTurn()

@@ -18,6 +18,8 @@ const requestHashField = "$requestHash"
 //
 // That hash has no key, and stays with an event that outlives [Client.Forget], where it confirms a guess of the
 // content. So if the request has personal data or a password, pass an HMAC of it.
+//
+// The search for the hash needs all buckets, so the call fails while one is unavailable.
 func (o *Once) WithContent(content []byte) *Once {
 	return &Once{c: o.c, cause: o.cause, step: o.step, content: new(string(content))}
 }

@@ -84,6 +84,9 @@ type Options struct {
 
 	// CorrelationTag gives the events of [Once] the tag $correlation:<id>, by which the console finds all effects of a
 	// request. It leaves room for 31 other tags.
+	//
+	// That tag takes an entry in the index. Readers get it, too, so let them test for single tags, and not compare the
+	// whole list.
 	CorrelationTag bool
 	// Tracing, if not nil, runs each handler in a span, and writes the current span into the events of [Once].
 	// See also [CallTracing].

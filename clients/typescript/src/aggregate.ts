@@ -41,13 +41,28 @@ export type AggregateOptions<State, E extends Events = Events> = {
   initial: State | (() => State);
   /** Returns the state after one more event, and may change the state that it gets. */
   evolve: (state: State, event: Event<E>) => State;
-  /** With snapshots, the state must be plain JSON, or have a codec. */
+  /**
+   * With snapshots, the state must be plain JSON, or have a codec.
+   *
+   * If the state comes back equal, but would behave differently, the client marks the snapshot as inexact and warns.
+   * Loads then read the whole stream. To keep the order of a Map or a Set, let the codec store it as an unsorted array,
+   * as `[...map]` does. If only its own `equals` accepts the copy of an object, as with a decimal that is -0, keep its
+   * text in the state, or let `evolve` convert it to its text and back.
+   *
+   * After a correction, loads use a stream's next snapshot. Unless the part was only a cache, also change the revision,
+   * because an earlier snapshot may be wrong without a mark. Keep the old revision for trimmed streams, which can't be
+   * loaded without their snapshots.
+   */
   snapshot?: SnapshotOptions<State> | undefined;
   /** Passes over trimmed and erased events, in place of throwing `IncompleteHistory`. */
   allowDeleted?: boolean | undefined;
   /**
    * Uses the snapshots that are marked as inexact, too, and logs no warning of them. Set it only if no result depends on what they
    * change, because loads would otherwise give wrong states.
+   *
+   * If the option was a mistake, remove it and change the revision, because later snapshots were computed from a wrong
+   * state. The option overrides only the mark: a state whose copy is unequal still gets no snapshot, and a snapshot
+   * that lacks a field or does not fit the codec is still passed over.
    */
   trustSnapshots?: boolean | undefined;
 };
@@ -94,6 +109,8 @@ export class Aggregate<State, E extends Events = Events> {
    * counts. Before the first event, that is the initial state. It throws UNAVAILABLE if an event next to that time has
    * no commit time. For the last moments, an append that is under way may still change the result. `decideStream`
    * refuses a Date.
+   *
+   * If the last event before the Date may be trimmed, `load` throws `IncompleteHistory`.
    */
   at(point: number | Date): Aggregate<State, E> {
     if (types.isDate(point)) checkCommitTime(point);

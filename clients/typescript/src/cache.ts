@@ -28,6 +28,8 @@ export const watchInitial = Symbol.for('sierradb.watchInitial');
  * its last event is no longer stored, as after a restore, or if it is used with another key or query. It does not notice
  * that events which it already has were deleted. Once it has passed over a trimmed event, it also starts again in each call
  * that does not allow that. Decisions that use one cache take turns. For one stream, use an `Aggregate`.
+ *
+ * Because decisions take turns, a deciding function must not use its own cache in a further call.
  */
 export class Cache<State, E extends Events = Events> {
   readonly #initial: () => State;
@@ -46,7 +48,11 @@ export class Cache<State, E extends Events = Events> {
     this.#evolve = evolve;
   }
 
-  /** The state and its checkpoint, for `restore`. Serialize them at once, since the next decision may change the state. */
+  /**
+   * The state and its checkpoint, for `restore`. Serialize them at once, since the next decision may change the state.
+   *
+   * If you store the state as JSON, it must come back unchanged, which the client does not check for a cache.
+   */
   snapshot(): { state: State; checkpoint: string } {
     if (!this.#held) return { state: this.#initial(), checkpoint: '' };
     const { sequence, id, scope } = this.#held.last;

@@ -146,6 +146,8 @@ export class SierraDB<E extends Events = Events> {
    * Appends an event and returns its version. Bytes are stored as they are, all else as JSON. A Date comes back as a string, and a
    * whole number as a bigint only if it is beyond `Number.MAX_SAFE_INTEGER`. A value that JSON would drop or change
    * in another way is refused. An event type keeps the types: see `eventType`.
+   *
+   * The program may change its objects as soon as the call has returned.
    */
   async append<N extends keyof E & string>(stream: string, name: N, data?: E[N], options?: Options): Promise<number> {
     if (options === undefined) checkData(data);
@@ -213,6 +215,13 @@ export class SierraDB<E extends Events = Events> {
    * `find` and `appendUnless`. With a `cache`, only new events are read, and `decider` gets the state of the cache, which it
    * must not change. It throws `IncompleteHistory` if it passes over a trimmed event of the key and the prefixes,
    * unless it has `allowDeleted`.
+   *
+   * A trimmed event counts only if it could change the result. With `last`, it must lie after the oldest event found,
+   * unless there are fewer than that many. With a cache, it must lie after the cache's last event.
+   *
+   * The call is refused if none of the new events is in a stream with a prefix of the query, or if an operator has
+   * accepted a loss of events in the partition. For these cases, call `find` and `appendUnless` yourself. After a loss,
+   * start the search at the sequence that the error READERR names.
    */
   decide<State>(key: string, query: Query, decider: Decider<E, State>, options: Deciding & { cache: Cache<State, E> }): Promise<Appended | undefined>;
   decide(key: string, query: Query, decider: Decider<E>, options?: Deciding & Finding): Promise<Appended | undefined>;

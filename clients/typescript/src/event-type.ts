@@ -45,7 +45,13 @@ export type EventTypeOptions<T> = {
 /** `NoInfer`, which TypeScript lacks before 5.4. The codec alone determines the type, so that the compiler checks the upcasters. */
 type Uninferred<T> = [T][T extends unknown ? 0 : never];
 
-/** Declares a type of events, as in `eventType('Paid', z.object({ cents: z.int() }))`. */
+/**
+ * Declares a type of events, as in `eventType('Paid', z.object({ cents: z.int() }))`.
+ *
+ * Your own decoder or upcaster reads a field if it asks for it by name. If it only copies the field with the whole
+ * object, as `...old` does, its result must depend on the field. The client may call it several times, so it must have
+ * no effects.
+ */
 export function eventType<T>(name: string, codec: Codec<T>, options: EventTypeOptions<Uninferred<T>> = {}): EventType<T> {
   if (typeof name !== 'string' || name === '') throw new TypeError(`eventType takes the name of the events first, got ${kindOf(name)}`);
   checkCodec(`the codec of ${name}`, codec);

@@ -23,7 +23,12 @@ export type Handled = (Appended & { repeated: false }) | { repeated: true };
 
 /** The options of a client that concern `once` and handlers. */
 export type Correlating = {
-  /** Gives the events of `once` the tag `$correlation:<id>`, by which the console finds all effects of a request. */
+  /**
+   * Gives the events of `once` the tag `$correlation:<id>`, by which the console finds all effects of a request.
+   *
+   * That tag takes an entry in the index, and leaves room for 31 others. Readers get it, too, so let them test for
+   * single tags, and not compare the whole list.
+   */
   correlationTag?: boolean | undefined;
   /** Runs each handler in a span, and writes the current span into the events of `once`. See `sierradb/otel`. */
   tracing?: Tracing | undefined;
@@ -74,6 +79,8 @@ export class Once<E extends Events = Events> {
    * The same transaction for a request with some content, such as an HMAC of its path and its body. A call then fails with IDCONFLICT
    * if the id was used with other content, or for another stream or key. It stores a hash in the metadata, and first looks for that in
    * all partitions. That hash has no key, so a reader can test guesses of the content against it.
+   *
+   * The search for the hash needs all buckets, so the call fails while one is unavailable.
    */
   withContent(content: string | Uint8Array): Once<E> {
     if (typeof content !== 'string' && !ArrayBuffer.isView(content)) {

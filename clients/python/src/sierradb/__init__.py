@@ -192,6 +192,9 @@ class SierraDB:
     a request. `tracing` runs each handler in a span, and writes the current span into the events of `once`: see
     `sierradb.otel`.
 
+    The tag of `correlation_tag` takes an entry in the index, and leaves room for 31 others. Readers get it, too, so let
+    them test for single tags, and not compare the whole list.
+
     `route_reads=False` sends all reads to the usual node, also those of the buckets that it lacks.
 
     By default, a busy client reads a stream of such a bucket at the bucket's leader. If that leader is unreachable, or
@@ -356,7 +359,14 @@ class SierraDB:
         and `decider` gets the state of the cache, which it must not change.
 
         It raises `IncompleteHistory` if a trimmed event of the key and the prefixes may have matched, unless
-        `allow_deleted`. Erased events don't count."""
+        `allow_deleted`. Erased events don't count.
+
+        A trimmed event counts only if it could change the result. With `last`, it must lie after the oldest event
+        found, unless there are fewer than that many. With a cache, it must lie after the cache's last event.
+
+        The call is refused if none of the new events is in a stream with a prefix of the query, or if an operator has
+        accepted a loss of events in the partition. For these cases, call `find` and `append_unless` yourself. After a
+        loss, start the search at the sequence that the error READERR names."""
         _decide.check_cache(cache, last)
         deciding = _decide.decide(self._commands, key, query, last, cache, allow_deleted, strict)
         with self._commands.spans.around("decide", key):

@@ -48,7 +48,24 @@ class Aggregate(Generic[State]):
     Only snapshots with the same `revision` are used. Give it the name of the aggregate and a number, such as
     "balance-1", and raise the number whenever `initial`, `evolve` or an upcaster changes.
 
-    With `allow_deleted`, a load passes over trimmed and erased events, in place of raising `IncompleteHistory`."""
+    With `allow_deleted`, a load passes over trimmed and erased events, in place of raising `IncompleteHistory`.
+
+    These corrections make a state come back from its snapshot exactly:
+
+    - Declare a field that only caches a computed value as a `cached_property`.
+    - Use a plain `dict` or `list` in place of a `Counter`, a `defaultdict` or a `deque` with `maxlen`. In a model of
+      pydantic, `Counter[str]` works, too.
+    - Give a time a fixed offset in place of a `ZoneInfo`, and keep the zone's name in a field of its own.
+    - If the state holds an object twice, keep its id or a copy in the second place.
+
+    After a correction, loads use a stream's next snapshot. Unless the part was only a cache, also change the revision,
+    because an earlier snapshot may be wrong without a mark. Keep the old revision for trimmed streams, which can't be
+    loaded without their snapshots.
+
+    With `trust_snapshots`, a change that does affect a result makes loads wrong without a warning. If that option was a
+    mistake, remove it and change the revision, because later snapshots were computed from a wrong state. The option
+    overrides only the mark: a state whose copy is unequal still gets no snapshot, and a snapshot that lacks a field or
+    does not fit the codec is still passed over."""
 
     def __init__(
         self,

@@ -31,7 +31,9 @@ class Cache(Generic[State]):
 
     The cache starts again if its last event is no longer stored, as after a restore, or if it is used with another key
     or query. It does not notice that earlier events were deleted. Once it has passed over a trimmed event, it also
-    starts again in each call that does not allow that. Decisions that use one cache take turns."""
+    starts again in each call that does not allow that. Decisions that use one cache take turns.
+
+    Because decisions take turns, a deciding function must not use its own cache in a further call."""
 
     def __init__(self, state: State | type[State], evolve: Callable[[State, Event], State]) -> None:
         refuse_deferred("evolve", evolve)
@@ -44,7 +46,9 @@ class Cache(Generic[State]):
         self._task_turns: WeakValueDictionary[asyncio.AbstractEventLoop, asyncio.Lock] = WeakValueDictionary()
 
     def snapshot(self) -> tuple[State, str]:
-        """A copy of the state, and its checkpoint. Store both, and give them to `restore` at the next start."""
+        """A copy of the state, and its checkpoint. Store both, and give them to `restore` at the next start.
+
+        If you store the state as JSON, it must come back unchanged, which the client does not check for a cache."""
         with self._thread_turn:
             if self._last is None:
                 return self._initial(), ""

@@ -60,7 +60,10 @@ class EventType(Generic[Data]):
 
     `schema` is the one that the program writes. `upcasters` has a function for each other schema that it reads, which
     turns that JSON into the present type. Like a codec, it must have no effects, because further calls find the fields
-    that it drops. `tags` gives the tags of a new event."""
+    that it drops. `tags` gives the tags of a new event.
+
+    A codec or an upcaster has read a field if it looks the field up, or if its result depends on the field. Pydantic's
+    `exclude=True` does not replace `unstored`, because it may be meant only for the replies of an API."""
 
     def __init__(
         self,

@@ -118,7 +118,9 @@ class View(Generic[Committed, Decided, Returned]):
         """The same transaction for a request with some content, such as its path and its body. A call then fails with
         IDCONFLICT if the id was used with other content, or for another stream or key. It stores a hash in the
         metadata, and first looks for that in all partitions. That hash outlives `forget`, so pass an HMAC of content
-        that has personal data."""
+        that has personal data.
+
+        The search for the hash needs all buckets, so the call fails while one is unavailable."""
         if not isinstance(content, str | bytes):
             raise TypeError(f"content is a {type(content).__name__}, expected a text or bytes that each try repeats")
         _reuse.check_text(self._commands.strictness, content)

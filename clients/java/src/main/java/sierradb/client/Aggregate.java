@@ -70,6 +70,17 @@ public final class Aggregate<S> {
      * a way that its {@code equals} ignores, loads use its snapshot only with {@link #trustSnapshots}. A snapshot is
      * passed over if the codec refuses it, or would add or drop a field.
      *
+     * <p>To make a state come back exactly, build it from records or give each class an {@code equals}, and declare a
+     * field that only caches a value as {@code transient}. Give a sorted or linked collection a field of its own type,
+     * such as {@code TreeMap} and not {@code Map}, and let the state's constructor set a comparator.
+     *
+     * <p>After a correction, loads use a stream's next snapshot. Unless the part was only a cache, also change the
+     * revision, because an earlier snapshot may be wrong without a mark. Keep the old revision for trimmed streams,
+     * which can't be loaded without their snapshots.
+     *
+     * <p>Let the aggregate's {@code initial} make a new state at each call. If it returns a constant, each load begins
+     * with a copy from JSON, which lacks any comparator, and the client warns.
+     *
      * @param revision only snapshots with this text are used. Give it a name and a number, as in {@code balance-1}, and
      *     raise the number whenever the state or the way to it changes.
      * @param every a decision that has read so many events since the last snapshot writes a new one
@@ -92,6 +103,9 @@ public final class Aggregate<S> {
      * Lets loads use a snapshot that is marked as inexact, and ends that warning. Call it only if the part of the state
      * that the warning names affects no result, such as the order of a set that nothing iterates. Otherwise loads are
      * wrong. A snapshot that lacks a field or does not fit is treated as without this call.
+     *
+     * <p>If this call was a mistake, remove it and change the revision, because later snapshots were computed from a
+     * wrong state.
      */
     public Aggregate<S> trustSnapshots() {
         return new Aggregate<>(initial, evolve, snapshotting, allowsDeleted, true, moment);

@@ -17,6 +17,8 @@ import java.util.regex.Pattern;
  * or query. It does not notice that earlier events were deleted. Once it has passed over a trimmed event, it also
  * starts again in each call that does not allow that. Threads that use one cache take turns.
  *
+ * <p>Because decisions take turns, a deciding function must not use its own cache in a further call.
+ *
  * @param <S> the type of the state
  */
 public final class Cache<S> {
@@ -54,6 +56,8 @@ public final class Cache<S> {
     /**
      * Passes the state and its checkpoint to a function, which stores them as a snapshot for {@link #restore}. The
      * state may change once the function has returned.
+     *
+     * <p>If you store the state as JSON, it must come back unchanged, which the client does not check for a cache.
      */
     public void save(BiConsumer<S, String> store) {
         turn.lock();

@@ -84,6 +84,8 @@ public final class Once {
      * with {@code IDCONFLICT} if the id was used with other content, or for another stream or key. It stores a hash in
      * the metadata, and first looks for that in all partitions. That hash has no key, and outlasts the erasure of other
      * events. So if the content is personal or secret, pass its HMAC.
+     *
+     * <p>The search for the hash needs all buckets, so the call fails while one is unavailable.
      */
     @CheckReturnValue
     public Once withContent(byte[] bytes) {

@@ -180,6 +180,9 @@ public final class Options {
     /**
      * Sets whether the events of {@link Once} get the tag {@code $correlation:ID}, by which the console finds all
      * effects of a request; false by default.
+     *
+     * <p>That tag takes an entry in the index, and leaves room for 31 others. Readers get it, too, so let them test for
+     * single tags, and not compare the whole list.
      */
     public Options correlationTag(boolean enabled) {
         Options o = copy();

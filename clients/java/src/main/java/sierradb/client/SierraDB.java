@@ -363,6 +363,10 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
      * another matching event was stored meanwhile, the function is called again after a new search, so it should have
      * no side effects. An exception from it ends the call. A lost reply never makes a decision count twice.
      *
+     * <p>The call is refused if none of the new events is in a stream with a prefix of the query, or if an operator has
+     * accepted a loss of events in the partition. For these cases, call {@code find} and {@code appendUnless} yourself.
+     * After a loss, start the search at the sequence that the error READERR names.
+     *
      * @return the commit, or nothing if the function has returned no events
      * @throws MatchedException if other writers have kept winning for the whole patience
      * @throws IncompleteHistoryException if a stream of the key and the query's prefixes is trimmed, unless the call
