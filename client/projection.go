@@ -11,6 +11,9 @@ import (
 // A Projection says which events a [ReadModel] gets, and what it makes of them. The handlers run in a transaction,
 // which they must neither commit nor roll back. Their events share memory, as those of [Client.Pages] do.
 // [NewProjection] makes one of cases for event types.
+//
+// The filter must leave room for one more item within the server's limits, because the runner adds one for the notice
+// of [Client.Forget].
 type Projection[Tx any] struct {
 	// Query selects the events. Snapshots are left out, unless a prefix begins with "snapshot-".
 	Query Query
@@ -47,6 +50,17 @@ func (p *Projection[Tx]) handler() string {
 
 // Batched lets a result of [NewProjection] change rows in memory, so that a batch takes a few statements. load returns
 // the rows, which each case gets in place of the transaction, and save stores them.
+//
+// That pays for a model with one row for each stream if the handlers must read their rows, if a batch changes the same
+// rows many times, or if the driver sends one statement at a time. The program examples/orders has such a model. When
+// you adapt it:
+//
+//   - In save, name the columns and update the rows, and delete those that a handler has removed. If save replaced
+//     whole rows, an old instance would silently reset a column that the next release adds.
+//   - Name each new column in load, in the INSERT and in its SET.
+//   - Pass each value as the driver expects it in any INSERT. With lib/pq 1.10.9, wrap a slice in pq.Array.
+//   - Declare a unique column as UNIQUE DEFERRABLE INITIALLY DEFERRED. save writes its rows in no particular order, so
+//     a plain UNIQUE can stop the model when a value moves from one row to another.
 func Batched[Tx, Rows any](
 	p Projection[Rows],
 	load func(ctx context.Context, tx Tx, events []Event) (Rows, error),

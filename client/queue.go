@@ -30,6 +30,10 @@ type sqlStatement struct {
 // Queued lets the handlers of a result of [NewProjection] queue their statements, and has the runner send those of a
 // batch together, in order. With pgx, also as a driver of database/sql, that takes one round trip in place of one for
 // each statement. Other drivers get the statements one by one.
+//
+// With pgx, a queue is one pgx.Batch, which wrappers of database/sql such as otelsql don't trace. Run a statement that
+// changes the schema on [Queue.Connection], because a driver may prepare all statements of a queue before it runs the
+// first.
 func Queued[Tx any](p Projection[*Queue[Tx]]) Projection[Tx] {
 	if p.cases == nil || p.Apply == nil {
 		panic(invalidArg("Queued takes a result of NewProjection"))

@@ -28,6 +28,9 @@ var errDatabaseLate = errors.New("its database has not answered in time")
 //
 // Wait and the runner each need a connection to the database. So if requests wait inside their own transactions, give
 // the read model a small pool of its own.
+//
+// Inside an SQL transaction, use the isolation level READ COMMITTED. At a higher level, the transaction may keep seeing
+// the tables as they were before the wait.
 func (m *ReadModel) Wait(ctx context.Context) error { return m.waitFor(ctx, m.measureShared) }
 
 // WaitStream is [ReadModel.Wait] for the events of one stream's partition, and asks only the bucket of that. If the

@@ -17,6 +17,9 @@ import { checkFilter, checkUndefined, narrowing, type Filter } from './selection
 /**
  * The filter and the handlers of a read model. Snapshots are left out, unless a prefix begins with 'snapshot-'. The handlers
  * run in a transaction, which they must neither commit nor roll back.
+ *
+ * The filter must leave room for one more item within the server's limits, because the runner adds one for the notice
+ * of `forget`.
  */
 export type Projection<Sql, E extends Events = Events> = Filter & {
   /** Gets each event. Give this or `applyBatch`. */

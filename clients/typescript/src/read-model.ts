@@ -75,6 +75,9 @@ export class ReadModel {
   /**
    * Returns once the tables have each selected event that was acknowledged before this call, whichever process applies it.
    * After `timeout`, it throws BEHIND with the first missing event, and the model's failure.
+   *
+   * Inside an SQL transaction, use the isolation level READ COMMITTED. At a higher level, the transaction may keep
+   * seeing the tables as they were before the wait.
    */
   async wait(timeout: Duration | number = { seconds: 10 }, options: Waiting = {}): Promise<void> {
     checkOptions('wait', options, ['stream', 'partitionKey']);

@@ -106,6 +106,11 @@ export function projection<Sql>(
 /**
  * Lets the cases of a `projection` queue their statements, so that a batch takes few round trips. Each case gets a
  * `Queue` in place of the connection.
+ *
+ * With node-postgres 8.23 or newer, a queue is one pipeline. Other drivers get one statement at a time. If a statement
+ * fails, the model is stuck at the transaction of its event, even if a handler catches the error. Run a statement that
+ * changes the schema on `connection()`, because a driver may prepare all statements of a queue before it runs the
+ * first.
  */
 export function queued<Sql>(
   cases: { query: Query; apply: (queue: Queue<Sql>, e: Event) => unknown; onForgotten: OnForgotten<Queue<Sql>> },
@@ -125,6 +130,17 @@ export function queued<Sql>(
 /**
  * Lets a result of `projection` change rows in memory, so that a batch takes a few statements. `load` gives the rows, which each case
  * gets in place of the transaction, and `save` stores them. Only these two may be asynchronous.
+ *
+ * That pays for a model with one row for each stream if the handlers must read their rows, if a batch changes the same
+ * rows many times, or if the driver sends one statement at a time. examples/orders.ts has such a model. When you adapt
+ * it:
+ *
+ * - In `save`, name the columns and update the rows, and delete those that a handler has removed. If `save` replaced
+ *   whole rows, an old instance would silently reset a column that the next release adds.
+ * - Name each new column in `load`, in the INSERT and in its SET.
+ * - Pass `JSON.stringify(value)` for a JSONB column, because node-postgres would store an empty list as `{}`.
+ * - Declare a unique column as UNIQUE DEFERRABLE INITIALLY DEFERRED. `save` writes its rows in no particular order, so
+ *   a plain UNIQUE can stop the model when a value moves from one row to another.
  */
 export function batched<Sql, Rows>(
   cases: { query: Query; apply: (rows: Rows, e: Event) => unknown; onForgotten?: OnForgotten<Rows> },

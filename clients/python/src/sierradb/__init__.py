@@ -580,7 +580,11 @@ class SierraDB:
         `allow_deleted`. A migration must create its table of checkpoints: see `CHECKPOINT_TABLE_SQL`. On the sockets
         of its connections, it sets keepalive and a TCP_USER_TIMEOUT of 10 seconds, so that it outlasts a failover.
 
-        `exhaustive=True` and `create_table=False` have no effect."""
+        `exhaustive=True` and `create_table=False` have no effect.
+
+        The filter must leave room for one more item within the server's limits, because the runner adds one for the
+        notice of `forget`. If a pool tests a connection before it lends it, also put `tcp_user_timeout=10000` into the
+        database's URL."""
         refuse_unsafe("exhaustive", exhaustive, True, "add the case ignore_others() to the projection")
         refuse_unsafe("create_table", create_table, False, "let a migration run CHECKPOINT_TABLE_SQL")
         query = query_of(self._commands.strictness, prefix, events, query, strict)

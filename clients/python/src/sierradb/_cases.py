@@ -210,7 +210,18 @@ def batched(
 ) -> BatchArguments:
     """Lets a projection change rows in memory, so that a batch takes a few statements. `load(connection, events)`
     returns the rows, which each case gets in place of the connection, and `save(connection, rows, events)` stores
-    them. For asyncio, define these two with `async def`, and the cases without."""
+    them. For asyncio, define these two with `async def`, and the cases without.
+
+    That pays for a model with one row for each stream if the handlers must read their rows, if a batch changes the same
+    rows many times, or if the driver sends one statement at a time. examples/orders.py has such a model. When you adapt
+    it:
+
+    - In `save`, name the columns and update the rows, and delete those that a handler has removed. If `save` replaced
+      whole rows, an old instance would silently reset a column that the next release adds.
+    - Name each new column in `load`, in the INSERT and in its SET.
+    - Pass each value as the driver expects it in any INSERT, such as `Jsonb(value)` for a JSONB column.
+    - Declare a unique column as UNIQUE DEFERRABLE INITIALLY DEFERRED. `save` writes its rows in no particular order, so
+      a plain UNIQUE can stop the model when a value moves from one row to another."""
     refuse_deferred("load", load, awaits=True)
     refuse_deferred("save", save, awaits=True)
     apply = cases["apply"]
@@ -240,7 +251,11 @@ def batched(
 def queued(cases: ProjectionArguments) -> ProjectionArguments:
     """Gives each case of a projection a `StatementQueue` in place of the connection. Its `queue(statement, values)`
     returns at once, and the runner sends the statements of a batch together, as far as the driver can. A case that
-    must read calls `connection()`, which first sends what is queued. With asyncio, only such a case is `async`."""
+    must read calls `connection()`, which first sends what is queued. With asyncio, only such a case is `async`.
+
+    With psycopg, a queue is one pipeline. With any other driver, the repeats of one statement share an `executemany`.
+    Run a statement that changes the schema on `connection()`, because a driver may prepare all statements of a queue
+    before it runs the first. The client notices a missing `await` on the connection, but not on a cursor."""
     if "apply" not in cases:
         raise TypeError("queued takes the result of projection, and does not go with batched")
 

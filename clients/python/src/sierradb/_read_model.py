@@ -96,7 +96,11 @@ class ReadModel(_Instance):
     def wait(self, timeout: Duration = 10, *, stream: str | None = None, partition_key: Key = None) -> None:
         """Returns once the tables have each selected event that was acknowledged before this call, whichever process
         applies it. After `timeout`, it raises BEHIND with the first missing event, and the model's failure. With a
-        `stream` that exists, it waits only for the events of that stream's partition, and asks only one bucket."""
+        `stream` that exists, it waits only for the events of that stream's partition, and asks only one bucket.
+
+        Inside an SQL transaction, use the isolation level READ COMMITTED. At a higher level, the transaction may keep
+        seeing the tables as they were before the wait. The call may exceed its timeout by 0.25 seconds for a last look
+        at the checkpoint, or by 1 second if the timeout is 0. A blocking SQL driver may add its own timeouts."""
         finish(Wait(self._model, seconds(timeout)).run(stream, partition_key))
 
     def lag(self) -> float:

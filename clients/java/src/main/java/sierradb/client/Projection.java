@@ -11,6 +11,9 @@ import java.util.function.Consumer;
 /**
  * Says which events a {@link ReadModel} gets, and what it makes of them. Snapshots are left out, unless a prefix of the
  * query begins with {@code snapshot-}.
+ *
+ * <p>The filter must leave room for one more item within the server's limits, because the runner adds one for the
+ * notice of {@code forget}.
  */
 @CheckReturnValue
 public final class Projection {
@@ -93,6 +96,10 @@ public final class Projection {
     /**
      * Works like {@link #of(Projector)} with handlers that queue their statements, so that a batch of events takes few
      * round trips.
+     *
+     * <p>The repeats of one statement are a batch of JDBC, and PostgreSQL also gets up to 100 statements in one text.
+     * Run a statement that changes the schema on {@link SqlQueue#connection}, because a driver may prepare all
+     * statements of a queue before it runs the first.
      */
     public static Projection queued(Projector<SqlQueue> projector) {
         return new Projection(projector.query(), projector::apply, null, projector, projector.code());
@@ -111,6 +118,18 @@ public final class Projection {
     /**
      * Lets a projector change rows in memory, so that a batch takes a few statements. {@code load} returns the rows,
      * which the handler of each type gets, and {@code save} stores them.
+     *
+     * <p>That pays for a model with one row for each stream if the handlers must read their rows, if a batch changes
+     * the same rows many times, or if the driver sends one statement at a time. The example {@code Orders.java} has
+     * such a model. When you adapt it:
+     *
+     * <ul>
+     * <li>In {@code save}, name the columns and update the rows, and delete those that a handler has removed. If
+     * {@code save} replaced whole rows, an old instance would silently reset a column that the next release adds.
+     * <li>Name each new column in {@code load}, in the INSERT and in its SET.
+     * <li>Declare a unique column as UNIQUE DEFERRABLE INITIALLY DEFERRED. {@code save} writes its rows in no
+     * particular order, so a plain UNIQUE can stop the model when a value moves from one row to another.
+     * </ul>
      *
      * @param <R> the rows
      * @throws IllegalStateException if the projector has no case for {@link EventType#FORGOTTEN}

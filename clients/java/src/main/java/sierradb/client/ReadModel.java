@@ -100,6 +100,10 @@ public final class ReadModel implements AutoCloseable {
      * applies it. Both this call and the model need connections, so if the caller holds one, as in a transaction, give
      * the model a pool of its own.
      *
+     * <p>Inside an SQL transaction, use the isolation level READ COMMITTED. At a higher level, the transaction may keep
+     * seeing the tables as they were before the wait. The call may exceed its timeout by 0.25 seconds for a last look
+     * at the checkpoint, or by 1 second if the timeout is 0.
+     *
      * @throws SierraException {@link #BEHIND} with the first missing event and the model's failure, if time runs out
      * @throws IncompleteHistoryException if events that the tables lack are trimmed
      */
