@@ -1,12 +1,12 @@
-// Bench measures SierraDB beside Redis and PostgreSQL, and writes the tables of docs/reference/performance.md, which
-// describes the methods.
+// Bench measures SierraDB beside Redis and PostgreSQL, and writes the tables of docs/reference/performance.md and
+// docs/internals/benchmarks.md, which describe the methods.
 //
 // It starts all servers on loopback and on the same disk, and loads them from this process. The servers of a row take
 // turns in short rounds, so that a change in the machine's speed affects all of them alike. Every reply is checked.
 //
 // Usage:
 //
-//	go run ./dev/bench --out docs/reference/performance.md
+//	go run ./dev/bench --out docs
 //	go run ./dev/bench --rows append --setups tls,checklist --loads 64x16
 //	go run ./dev/bench --rows read,cold --before OLDER-SERVER
 //	go run ./dev/bench --rows buckets --costs latency --buckets 4,320
@@ -42,34 +42,41 @@ import (
 
 // A table is a value of --rows.
 type table struct {
-	name     string
-	measure  func(*bench, context.Context) (string, error) // returns the text of the table
-	inManual bool                                          // performance.md has markers for it
+	name    string
+	measure func(*bench, context.Context) (string, error) // returns the text of the table
+	page    string                                        // has the markers for it, below the folder of --out
 }
+
+// The pages with tables. The figures of the other tables stand in sentences, which are written by hand.
+const (
+	userPage      = "reference/performance.md"
+	internalsPage = "internals/benchmarks.md"
+	noPage        = ""
+)
 
 // tables are all tables, in the order in which they are measured.
 var tables = []table{
-	{"append", (*bench).appendTable, true},
-	{volumeRows, (*bench).volumeTable, true},
-	{"buckets", (*bench).bucketTable, true},
-	{"replication", (*bench).replicationTable, true},
-	{scaleRows, (*bench).scaleTable, true},
-	{messageRows, (*bench).messageTable, true},
-	{"read", (*bench).readTable, true},
-	{"cold", (*bench).coldTable, true},
-	{"postgres", (*bench).postgresTable, true},
-	{"cycle", (*bench).cycleTable, true},
-	{clientRows, (*bench).clientTable, true},
-	{serviceRows, (*bench).serviceTable, true},
-	{overloadRows, (*bench).overloadTable, true},
-	{ageRows, (*bench).ageTable, true},
-	{"pack", (*bench).packTable, false},
-	{"move", (*bench).moveTable, false},
-	{"jobs", (*bench).jobTable, true},
-	{"archive-size", withArchive((*archiving).size), false},
-	{"archive-loss", withArchive((*archiving).loss), false},
-	{"archive-latency", withArchive((*archiving).delay), false},
-	{"archive-restore", withArchive((*archiving).restoration), false},
+	{"append", (*bench).appendTable, userPage},
+	{volumeRows, (*bench).volumeTable, internalsPage},
+	{"buckets", (*bench).bucketTable, internalsPage},
+	{"replication", (*bench).replicationTable, userPage},
+	{scaleRows, (*bench).scaleTable, userPage},
+	{messageRows, (*bench).messageTable, internalsPage},
+	{"read", (*bench).readTable, userPage},
+	{"cold", (*bench).coldTable, internalsPage},
+	{"postgres", (*bench).postgresTable, userPage},
+	{"cycle", (*bench).cycleTable, internalsPage},
+	{clientRows, (*bench).clientTable, internalsPage},
+	{serviceRows, (*bench).serviceTable, userPage},
+	{overloadRows, (*bench).overloadTable, internalsPage},
+	{ageRows, (*bench).ageTable, internalsPage},
+	{"pack", (*bench).packTable, noPage},
+	{"move", (*bench).moveTable, noPage},
+	{"jobs", (*bench).jobTable, internalsPage},
+	{"archive-size", withArchive((*archiving).size), noPage},
+	{"archive-loss", withArchive((*archiving).loss), noPage},
+	{"archive-latency", withArchive((*archiving).delay), noPage},
+	{"archive-restore", withArchive((*archiving).restoration), noPage},
 }
 
 // defaultRows are the tables of "make bench".
@@ -137,7 +144,7 @@ func (b *bench) run(ctx context.Context) (err error) {
 	return errors.Join(err, ctx.Err())
 }
 
-// runTable measures a table, prints it, and writes it into the document of --out.
+// runTable measures a table, prints it, and writes it into its page.
 func (b *bench) runTable(ctx context.Context, t table) error {
 	fmt.Fprintf(b.stdout, "### %s\n\n", t.name)
 	began := time.Now()
@@ -152,8 +159,8 @@ func (b *bench) runTable(ctx context.Context, t table) error {
 	text = wrap(caption) + "\n\n" + text
 	fmt.Fprintln(b.stdout, text)
 	fmt.Fprintf(b.stderr, "bench: %s took %.0f s\n", t.name, time.Since(began).Seconds())
-	if b.out == "" || !t.inManual {
+	if b.out == "" || t.page == noPage {
 		return nil
 	}
-	return writeSection(b.out, t.name, text)
+	return writeSection(filepath.Join(b.out, t.page), t.name, text)
 }

@@ -35,14 +35,17 @@ func wantRows(t *testing.T, text string, rows ...string) {
 func TestRun_WritesTheTablesThatSucceed(t *testing.T) {
 	t.Setenv(responderVariable, "1")
 	dir := t.TempDir()
-	doc := filepath.Join(dir, "performance.md")
+	doc := filepath.Join(dir, userPage)
+	if err := os.Mkdir(filepath.Dir(doc), 0o700); err != nil {
+		t.Fatal(err)
+	}
 	const oldReads = "<!-- bench:read begin -->\nold\n<!-- bench:read end -->\n"
 	text := "<!-- bench:append begin -->\n<!-- bench:append end -->\n" + oldReads
 	if err := os.WriteFile(doc, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	status, stdout, stderr := runBench(t, "--sierradb", os.Args[0], "--before", os.Args[0], "--redis", os.Args[0],
-		"--postgres", "none", "--out", doc, "--dir", dir, "--rows", "append,read", "--events", "10000",
+		"--postgres", "none", "--out", dir, "--dir", dir, "--rows", "append,read", "--events", "10000",
 		"--seconds", "0.001", "--warmup", "0", "--rounds", "1", "--archive-interval", "100ms")
 	if status != 1 || !strings.Contains(stderr, "measure read: ") || strings.Contains(stderr, "measure append") {
 		t.Fatalf("status %d, errors\n%s", status, stderr)

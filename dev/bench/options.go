@@ -85,7 +85,7 @@ func (o *options) flags() *pflag.FlagSet {
 	f.IntVar(&o.events, "events", 100_000,
 		"events of the stores of buckets, read, cold, postgres and cycle; those of messages have a tenth")
 	f.StringArrayVar(&o.settings, "set", nil, "setting key=value for all SierraDB servers, repeatable")
-	f.StringVar(&o.out, "out", "", "document whose tables are replaced")
+	f.StringVar(&o.out, "out", "", "folder of the manual, in whose pages the tables are replaced")
 	f.StringVar(&o.parent, "dir", "", "existing directory on the disk to measure (default: that for temporary files)")
 	f.StringVar(&o.binPath, "sierradb", "auto", "server binary; auto: build ./cmd/sierradb")
 	f.StringVar(&o.beforePath, "before", "",

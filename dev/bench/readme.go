@@ -27,14 +27,10 @@ type quote struct {
 
 // The sections of performance.md that the README quotes.
 const (
-	peersHeading       = "Beside UmaDB and Kafka"
-	appendHeading      = "Append"
-	replicationHeading = "The cost of replication"
-	scaleHeading       = "More nodes"
-	readHeading        = "Reads"
+	appendHeading  = "Append"
+	peersHeading   = "Beside UmaDB and Kafka"
+	clusterHeading = "Three nodes beside etcd and NATS"
 )
-
-const largestOverSmallest = "12 over 3" // a column of the table of more nodes
 
 // The labels of the table beside UmaDB and Kafka that the README quotes.
 const (
@@ -53,28 +49,15 @@ type passage struct {
 
 // summaryPassages are the README's figures. Each ratio is one of speeds, so more is always better.
 var summaryPassages = []passage{
-	{text: "| events a second | SierraDB | vs. PostgreSQL | vs. Redis |\n| --- | ---: | ---: | ---: |"},
-	{"| append, 1 client | %s | %s | %s |", appendQuotes(oneClient)},
-	{"| append, 64 clients | %s | %s | %s |", appendQuotes(manyClients)},
-	{"| append, 64 clients with pipelines of 16 | %s | %s | %s |", appendQuotes(pipelining)},
-	{"| the same with TLS, users, 32 shards and the backup | %s | – | %s |",
-		quotesOf(appendHeading, []string{pipelining.String(), productionLabel}, sierraColumn, overRedis)},
-	{"| 64 clients with pipelines, and three nodes on the same two cores | %s | – | – |",
-		quotesOf(replicationHeading, []string{pipelining.String(), "4"}, replicationRates)},
-	{"| read cached streams, 16 clients | %s | – | %s |",
-		quotesOf(readHeading, []string{scanRow + manyReaders.String()}, sierraColumn, overRedis)},
-	{"| append on 12 nodes over 3 equal ones, without / with client routing | %s / %s times | – | – |", []quote{
-		{scaleHeading, []string{"appends"}, largestOverSmallest},
-		{scaleHeading, []string{"appends with `AppendToLeaders`"}, largestOverSmallest},
-	}},
-	{text: "\n| events a second | SierraDB | vs. UmaDB | vs. Kafka | vs. Kafka with syncs |\n" +
-		"| --- | ---: | ---: | ---: | ---: |"},
-	{"| append, 16 clients | %s | %s | %s | %s |",
-		quotesOf(peersHeading, []string{"appends, 16 writers"}, sierraColumn, overUma, overKafka, overSyncedKafka)},
-	{"| append in transactions of 100, 16 clients | %s | %s | %s | %s |",
-		quotesOf(peersHeading, []string{transactionsRow}, sierraColumn, overUma, overKafka, overSyncedKafka)},
-	{"| read the whole store from the cache | %s | %s | %s | – |",
+	{text: "| events a second | SierraDB | its ratio to other stores |\n| --- | ---: | --- |"},
+	{"| append, 1 client | %s | PostgreSQL %s, Redis %s |", appendQuotes(oneClient)},
+	{"| append, 64 clients | %s | PostgreSQL %s, Redis %s |", appendQuotes(manyClients)},
+	{"| append in transactions of 100, 16 clients | %s | UmaDB %s, Kafka %s, Kafka without syncs %s |",
+		quotesOf(peersHeading, []string{transactionsRow}, sierraColumn, overUma, overSyncedKafka, overKafka)},
+	{"| read the whole store from the cache | %s | UmaDB %s, Kafka %s |",
 		quotesOf(peersHeading, []string{catchUpRow}, sierraColumn, overUma, overKafka)},
+	{"| append to a cluster of three nodes, 64 clients | %s | etcd %s, NATS JetStream %s |",
+		quotesOf(clusterHeading, []string{"64", "1"}, sierraColumn, "over etcd", "over NATS JetStream")},
 }
 
 func quotesOf(heading string, labels []string, columns ...string) (quotes []quote) {

@@ -85,7 +85,7 @@ func TestReadme_ErrLeavesTheFile(t *testing.T) {
 		}
 	}
 	good := readText(t, "../../docs/reference/performance.md")
-	one(strings.Replace(good, "## "+readHeading, "## Other", 1), emptyReadme, `section "Reads": no table`)
+	one(strings.Replace(good, "## "+appendHeading, "## Other", 1), emptyReadme, `section "Append": no table`)
 	one(good, "no markers\n", "bench:summary begin")
 }
 

@@ -6,9 +6,6 @@ import (
 	"strconv"
 )
 
-// replicationRates is the column that has the rates of three nodes. The table of appends has those of one.
-const replicationRates = "appends a second"
-
 // A replicationRow has the samples of one load with one number of buckets.
 type replicationRow struct {
 	load       shape
@@ -65,7 +62,7 @@ func (b *bench) replicationRows(ctx context.Context, buckets int, loads []shape)
 }
 
 func replicationGrid(rows []replicationRow) string {
-	g := newGrid("three nodes", "buckets", "processor time over one node", "µs", replicationRates)
+	g := newGrid("three nodes", "buckets", "processor time over one node", "µs", "appends a second")
 	for _, row := range rows {
 		g.add(row.load.String(), strconv.Itoa(row.buckets), spread(ratios(row.three.costs(), row.one.costs())),
 			medians(row.three.costs()), medians(row.three.rates()))

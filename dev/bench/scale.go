@@ -116,7 +116,7 @@ func (all saturations) table(sizes []int) string {
 	for _, size := range sizes[1:] {
 		heads = append(heads, fmt.Sprintf("%d over %d", size, sizes[0]))
 	}
-	g, worst := newGrid(heads...), saturation{leastUsed: 1, idle: 1}
+	g, worst := newGrid(heads...), saturation{leastUsed: 1}
 	for load, bySize := range all {
 		cells := []string{scaleLoads[load].label}
 		for i, runs := range bySize {
@@ -126,15 +126,14 @@ func (all saturations) table(sizes []int) string {
 					s.rate /= bySize[0][run].rate
 				}
 				values = append(values, s.rate)
-				worst = saturation{0, min(worst.leastUsed, s.leastUsed), min(worst.idle, s.idle), max(worst.foreign, s.foreign)}
+				worst = saturation{leastUsed: min(worst.leastUsed, s.leastUsed), foreign: max(worst.foreign, s.foreign)}
 			}
 			cells = append(cells, spread(values))
 		}
 		g.add(cells...)
 	}
 	return g.String() + "\n" + wrap(fmt.Sprintf("In all these measurements, each node used at least %.0f %% of its "+
-		"share, the machine was idle for at least %.0f %% of the time, and other programs took at most %.0f %% of a core.",
-		100*worst.leastUsed, 100*worst.idle, 100*worst.foreign)) + "\n"
+		"share, and other programs took at most %.0f %% of a core.", 100*worst.leastUsed, 100*worst.foreign)) + "\n"
 }
 
 // startSlowNodes starts a cluster, fills it, and only then limits its nodes to their shares.

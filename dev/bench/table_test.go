@@ -2,7 +2,6 @@ package main
 
 import (
 	"math"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -128,13 +127,12 @@ func TestReplaceSection(t *testing.T) {
 }
 
 func TestReplaceSection_DocumentHasAllMarkers(t *testing.T) {
-	document, err := os.ReadFile("../../docs/reference/performance.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	for _, table := range tables {
-		if _, err := replaceSection(string(document), table.name, "new"); err != nil && table.inManual {
-			t.Errorf("docs/reference/performance.md: %v", err)
+		if table.page == noPage {
+			continue
+		}
+		if _, err := replaceSection(readText(t, "../../docs/"+table.page), table.name, "new"); err != nil {
+			t.Errorf("%s: %v", table.page, err)
 		}
 	}
 }
