@@ -7,6 +7,28 @@ import (
 	"time"
 )
 
+// The scrub and verify must read the disk, and not the page cache, to find corruption. That includes the segment that
+// is being written, which is the only one of a small store. But a direct read can make the writes to its file wait
+// until the disk has answered. Three measures limit that delay (rule S32):
+//
+//   - A check reads such a file with [ReadUnlocked], with which some file systems let the writes go on.
+//   - A check pauses between its reads of such a file, which helps whichever locks the kernel takes: see [PauseAfter].
+//     The rebuild of an index file can't pause, because requests wait for it, so it reads the last segment from the
+//     cache.
+//   - A change of the file's size always waits for a direct read. So once the size has changed, a check reads the rest
+//     of the file from the cache. A segment that grows is soon full, and the next round of the scrub reads it from the
+//     disk.
+//
+// A check could instead read only while its bucket is idle. But that would still delay the next append, and would never
+// check a small store with steady appends.
+//
+// Where writes do wait, an append that arrives during a read waits until that read ends. The tools pause only after
+// slow reads, so on a healthy disk most appends may wait for one quick read, and on a slow disk a tool takes ten times
+// as long for the files that are being written. The tools read directly even if no server runs, which gives them no
+// read-ahead for cached pages. To find out whether a server runs, they would have to try the store's lock, which could
+// keep a server from starting. Without io_submit, or before Linux 6.1, the checks evict the files instead, and some
+// appends wait.
+
 // ReadDirect is [File.ReadAt] from the disk, past the page cache, which keeps all its pages. It sees all earlier
 // writes, except those that a failed sync has lost. It returns [errors.ErrUnsupported] unless the system promises that,
 // also for a read of no bytes. Each write to the file waits until the read has ended.

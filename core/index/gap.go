@@ -10,6 +10,13 @@ import (
 // An id of version 7 begins with the time, so a new one mostly lies behind all such ids of a file. Each file remembers
 // one range in which it has no id, and a lookup in that range needs no probe of a filter. The records of a file never
 // change, so the range stays true for as long as the file is in use.
+//
+// The range comes from the file's own records, so it depends on no clock. A file could store its highest id instead,
+// but a single random id would make that useless. A file keeps its latest range, and not the widest, because one id
+// from a clock that is far ahead would give it a wide range in which no other new id falls.
+//
+// A file that is full of random ids has no useful range. Appends don't read the filters for ids within the range, so
+// only the scrub or another lookup finds corruption of those filters.
 
 // gapEach is how many ids have to miss the gap of a file before one read of its records looks for a better gap.
 const gapEach = 1024

@@ -6,7 +6,13 @@ import (
 	"sierradb/vfs"
 )
 
-// How a Cursor copies many small frames from the page cache at once.
+// A Cursor copies up to 32 small frames from the page cache at once, under one lock, so that their misses in the
+// processor's cache overlap. It discards the copies whenever it discards its plan, so no copy can become outdated. If
+// the kernel has evicted the mapped pages, the Cursor notices that only after up to 32 page faults.
+//
+// A reader could also walk through the log from frame to frame, without the index. But such a walk verifies the frames
+// that a filter leaves out, so it is faster only for a reader that wants more than about a third of all events. It
+// would also be a second way to read, which repeats the rules of order, and can't serve a bucket on another node.
 
 const (
 	// gatherBytes is the size of the buffer for gathered frames, which a session may keep.

@@ -2,6 +2,10 @@
 //
 // The owner of the files makes a [Job], the bucket's worker (node/internal/upkeep) runs it in steps, and the owner then
 // ends it. Only [Job.Step] needs a task, so opening and closing a bucket use [Unpaced] instead.
+//
+// All kinds of upkeep are one type, because each kind would otherwise need its own events, timers and code for ending,
+// and would have to keep its progress between steps in fields. A job must not touch the state that its bucket changes
+// meanwhile, which only the race detector checks.
 package job
 
 import "sierradb/internal/base/task"
@@ -29,7 +33,7 @@ func (p Purpose) ServesDeletions() bool { return p == Compaction || p == Reindex
 // Job is one piece of upkeep. Each function but Run may be nil.
 type Job struct {
 	Purpose Purpose
-	// DelaysAppends says that appends may have to wait for a step, so the worker pauses after each (decision 0312).
+	// DelaysAppends says that appends may have to wait for a step, so the worker pauses after each (vfs.PauseAfter).
 	DelaysAppends bool
 	// Run does the work. It runs beside the bucket, so it must use nothing of the bucket that changes.
 	Run func(*Pace) error

@@ -3,6 +3,17 @@
 // The space belongs to a preallocated file, where no other program can take it. It is released for as long as a record
 // of a deletion, a compaction, a change of members or a map needs it. Meanwhile the appends of clients have to leave
 // that much free. On a file system that allocates nothing in advance, they always have to.
+//
+// That one rule for appends always applies, so a node has no mode for a full disk that it would have to enter and
+// leave. A follower has to write its log in order, so it may use half of the reserve for the clients' events that
+// precede a deletion or a change of members. The reserve has the largest of these sizes:
+//
+//   - twice the size of the largest index file, so that this file can be rebuilt;
+//   - in a cluster, up to 8 MiB, or 32 KiB for each bucket, for changes of members;
+//   - the size of a segment, from the store's first deletion or retention policy on.
+//
+// The reserve can't help a follower that lags by more events than it has room for. Another program can also take the
+// released space while a compaction runs.
 package reserve
 
 import (

@@ -9,6 +9,18 @@ import (
 	"sierradb/vfs"
 )
 
+// Index files and tables of deletions can be rebuilt from the log. They have many readers, and some of those go on
+// after an error, so a rebuild must not depend on a reader's report. Instead, the one function that reads blocks notes
+// corruption in the open file, and the bucket rebuilds each file that has such a note.
+//
+// A read that fails three times in a row counts as corruption, too. So a disk that fails all reads for a moment causes
+// needless rebuilds, which cost only time. Segments have no such rule, because wrongly giving up a part of a segment
+// loses events. A corrupt file stays on the disk until its replacement is synced, since its intact blocks are still
+// used.
+//
+// [ErrRebuildable] becomes UNAVAILABLE only when it leaves the node. A subscription inside the node would react to
+// UNAVAILABLE by subscribing again at once, and would meet the same corruption without end.
+
 // ErrRebuildable matches the corruption of a file that its owner can rebuild from the log. No event is lost, so the
 // request that has failed will succeed later.
 var ErrRebuildable = errors.New("a corrupt file is being rebuilt from the log")
