@@ -9,6 +9,13 @@ import (
 // Replicas move for balance only from a node above its share to one below it. A difference of one stays, so nothing
 // ever moves back. Which bucket moves is free, and is chosen so that few pairs of nodes have buckets in common: two
 // disks that die together stop a bucket of three replicas only if both have it.
+//
+// With 32 buckets placed at random on 12 nodes, three of four pairs of nodes would share a bucket, and with this choice
+// 33 to 40 % do. A ring of nodes would do as well, but adding a node to a ring also moves replicas between the old
+// nodes.
+//
+// No replica moves for balance while a voter is missing. A voter with a full disk stops no move, because a move keeps
+// the number of working voters.
 
 // choice is the best move that was found so far.
 type choice struct {

@@ -11,7 +11,11 @@ import (
 // On a node without a network, a group of one can't get another member before the next start. Once Raft has made the
 // replica the leader, there is nothing left to agree on: an entry is committed when it is synced. So the replica
 // commits directly for the rest of its life. It puts the messages that Raft would have made into the same lists of
-// r.disk, and everything that reaches the disk is the same (decision 0265).
+// r.disk, and everything that reaches the disk is the same.
+//
+// That saves Raft's allocations and copies for each batch, which matter because one client, or many buckets, make
+// nearly each append a batch of its own. A store can change between the two ways at any start, as it does when a single
+// server grows into a cluster. Both ways need tests, so the simulator runs both on the same store.
 
 // direct is the state of a replica that commits without Raft.
 type direct struct {

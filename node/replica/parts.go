@@ -17,6 +17,11 @@ import (
 
 // A part of the replica that has a package of its own declares, as an interface, what it needs of the replica. A small
 // type for each part implements that interface, so that those methods do not become a part of Replica's own.
+//
+// The packages let the compiler keep other code from writing a part's state. Parts get no messages of their own,
+// because they read the log, and must see it in one consistent state. Changes of members, writes to the disk, amnesia
+// and forwarding stay in Replica: each of them changes Raft's state or the lists of appends in many places, so an
+// interface for them would have to expose the whole replica.
 
 // makeParts is a step of New.
 func (r *Replica) makeParts() {

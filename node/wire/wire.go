@@ -7,6 +7,14 @@
 //
 // Decoding checks every length before it allocates or slices, and never panics. Decoded slices of bytes, and the texts
 // of forwarded events, alias the message. All numbers are unsigned LEB128 in the shortest form unless noted.
+//
+// A library such as Protocol Buffers has its own encoding, and these bytes can't change, because nodes of the last
+// release read them during an upgrade. A mistaken change of a layout changes the encoder and the decoder alike, so only
+// the tests with stored example bytes notice it.
+//
+// Forwarded appends, remote reads and groups each repeat lost messages in their own way, on purpose. A follower learns
+// of success from its log, a remote read resends only what is reported missing, and a coordinator repeats its request
+// at a fixed interval. A rolling upgrade needs all three, so a common protocol would be a fourth.
 package wire
 
 import (

@@ -1,6 +1,13 @@
 // Package deferred keeps syncs out of the steps of actors (rule S30). A function that would have to wait for the disk
 // returns a [*Work] as its error instead. The actor runs that work as a barrier, and goes on when the barrier has
 // ended.
+//
+// A bucket's gateway and its replica are one actor. If a step waited for a disk that hangs, the gateway could not send
+// its clients' requests to other nodes instead. Each operation is still written only once: recovery and the tools call
+// the same function, and wait for each sync.
+//
+// Reads and writes do happen inside steps, so a disk that blocks those holds up the node's clients. A step may also
+// wait up to a second for a sync while the process is at its limit of open files.
 package deferred
 
 import (

@@ -18,8 +18,10 @@ const Bytes = 16 << 10
 
 // Task is a function that can pause.
 //
-// It has a goroutine of its own, and is not built on iter.Pull, which ends the process if a program steps an actor on a
-// locked thread. See docs/decisions/0281-tasks.md.
+// It has a goroutine of its own, and a channel passes control between that and the actor. The coroutines of iter.Pull
+// switch faster. But Go ends the process if a coroutine moves to or from a goroutine that is locked to its thread, and
+// a program that embeds the store may step an actor on such a goroutine. The race detector also frees no memory for a
+// coroutine that has ended.
 type Task struct {
 	run       func(*Task)
 	turn      chan struct{} // passes control to the task, and back

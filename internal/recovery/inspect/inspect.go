@@ -9,6 +9,9 @@
 // raft.state notes that the entry was synced, the Log reports that end as corruption, too.
 //
 // Throughout the package, a result named flaw says why stored bytes are invalid, and err says that reading failed.
+//
+// Recovery has a log reader of its own, because it owns the files and truncates them. One reader for both would put two
+// jobs into the code in which a mistake loses acknowledged events.
 package inspect
 
 import (

@@ -6,6 +6,33 @@ import (
 	"sierradb/node/internal/timing"
 )
 
+// In plain Raft, each replica runs at each tick of its timer, and each leader exchanges heartbeats with each follower.
+// With hundreds of idle buckets, saving only the heartbeats would not be enough, because merely running each replica at
+// each tick costs too much. So the replicas of an idle bucket sleep, which means that they have no timer:
+//
+//   - In each tick, a node sends each other node one message, which lists its leaders that are settled and have had no
+//     work for a second, with their terms and commit indexes.
+//   - A settled follower falls asleep if that message has its leader with its own term and commit index. The follower's
+//     node then lists the follower. The leader falls asleep when all of its followers are listed.
+//   - A request wakes a replica, and so does any message other than a heartbeat or a comparison of logs. A read that
+//     gets its read index from the nodes' tables wakes none. A replica also wakes if a partner is missing from the
+//     messages for three ticks. A follower counts those ticks towards its timeout for the leader.
+//
+// These messages never reach Raft, advance no commit index and confirm no read, and no read relies on a leader lease.
+// So a wrong message can only delay an election, or cause a needless one.
+//
+// A node must not keep listing a leader that hangs, or that leader would never be replaced. So in each tick it nudges
+// one replica of each event loop. If a replica has not taken its messages within a tick, the node leaves it out and
+// wakes all others, which then have to send their own heartbeats. The leaders on a loop that hangs can't do that, so
+// their followers elect new ones.
+//
+// Sleep has these costs:
+//
+//   - If a replica or a loop hangs while its node runs, the failover takes up to 0.2 s longer than for a busy bucket.
+//   - Periodic work may begin two seconds later, and a compaction that waits for its due time six seconds later.
+//   - While a node is down, the buckets with a replica on it can't sleep. In a cluster, a bucket with only one replica
+//     never sleeps.
+
 // State says who sends the heartbeats of a replica.
 type State uint8
 

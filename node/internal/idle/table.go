@@ -3,7 +3,7 @@
 // Each replica keeps its row of the node's [Table] current. A [Poll] gets the read indexes of many buckets from the
 // tables of other nodes, with one question to each node and no step of a replica (decision 0263). A
 // [Sleeper] lets a replica without work do without its timer, while the node's [Heartbeats] stand in for it with one
-// message to each node (decision 0264).
+// message to each node (sleeper.go).
 package idle
 
 import (

@@ -10,6 +10,17 @@
 //
 // The package does no I/O and does not know Raft. The replica tells its policy what has happened, answers questions
 // about its state through [Facts], and carries out each [Decision].
+//
+// A leader takes no appends while it hands over, so the leadership must not move in quick succession. A deposed leader
+// therefore rests, and the pauses before a preferred leader returns, and before a failed hand-over is tried again,
+// double with each repetition. A leader that can't store entries and finds no successor ends these pauses early.
+// Slowness and demotion play no part in an ordinary election, so they can't keep a bucket from getting a leader, even
+// if all nodes share one slow disk. Routing messages around a broken link, through a third node, would need more
+// mechanism.
+//
+// This has costs. One slow sync causes two changes of leader, one away from the node and one back. The leaderships of a
+// demoted node are not spread evenly over the others. And a follower whose own link drops large messages may blame the
+// leader, and take over once.
 package leadership
 
 import (

@@ -14,7 +14,7 @@ import (
 //
 // The silence is counted in timer ticks, not read from the clock. A follower that was paused gets a single tick for the
 // whole pause, and so reads the waiting heartbeats before it suspects anybody. A leader whose node keeps saying that it
-// is short of processor time is left to Raft's timeout (decision 0297).
+// is short of processor time is left to Raft's timeout (node/internal/idle/starvation.go).
 
 const (
 	// DefaultTimeout is after how long a follower suspects a silent leader, unless a setting says otherwise.
