@@ -9,7 +9,10 @@ import (
 	"sierradb/core/status"
 )
 
-// The subcommands of CLIENT that concern the failures of read models: REPORT and REPORTED.
+// The subcommands of CLIENT that concern the failures of read models: REPORT and REPORTED. Only a read model knows
+// which event of a transaction fails, and why. Its node passes the report on to all others, because the model may go on
+// at another node, and each wait would otherwise have to ask all nodes. Nothing is stored: a stuck model repeats its
+// report with each try, and one that goes on says so after its first batch, and then once a minute.
 
 var failureCodes = Keywords{
 	string(status.NoFailure), string(status.Stuck), string(status.Incomplete), string(status.WrongPosition),

@@ -11,6 +11,11 @@ import (
 // With PACKED before the key, all events of a transaction are one argument. docs/internals/packed-pages.md defines the
 // format. Each event is turned back into the words of the plain form, so that both forms have the same parser, and
 // with it the same checks and errors.
+//
+// A binary encoding would need checks and errors of its own. The form is an option of the plain commands, so that
+// metrics, the slow log and proxies see the same names. A client learns of it from COMMAND DOCS. It can't simply try
+// the form and fall back, because the node would have stored the later appends of a pipeline before the refused one is
+// sent again.
 
 const notePackedAppend = "With PACKED directly before the partition key, all events are one binary argument, and the " +
 	"reply is shorter. Such a [packed append](../internals/packed-pages.md#packed-appends) is meant for " +

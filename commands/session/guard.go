@@ -15,6 +15,11 @@ import (
 // panics also ends its connection. That is safe because a module can change only its own command and connection.
 //
 // Built-in commands are not guarded. They change the state of the session, so their panics end the process.
+//
+// The API makes the obvious way to write a module the correct one. A Func gets copies of events, and not views of a
+// read buffer, although that allocates for each event. A session gives up its turn to read whenever the module's own
+// code goes on after a read, and a timer takes the turn from a callback that hangs. Go can't end a goroutine from
+// outside, so a module that hangs keeps its connection and its memory until the process ends.
 
 // Misuse fails the command, because its module has broken a rule of the API.
 func (c *call) Misuse(format string, args ...any) {

@@ -10,8 +10,12 @@ import (
 	"sierradb/core/status"
 )
 
-// How far the client is as a consumer. An event that was sent proves nothing: the client confirms it by EACK, or by
-// asking for the next page (decision 0278).
+// How far the client is as a consumer. An event that was sent proves nothing, since a read model that keeps failing on
+// a page has been sent all events. So an event counts as lag until the client confirms it, by EACK or by asking for the
+// next page. Clients fetch ahead after a page with has_more, so only the second request after such a page confirms it.
+//
+// Confirming needs no command of its own, so the lag is also measured for plain Redis libraries. In return, a program
+// that reads the same events again and again looks stuck, unless its client name ends with ":probe".
 
 const (
 	// pullExpiry is how long a connection has to do other things after a page until it is no consumer any more.

@@ -7,11 +7,16 @@ import (
 	"sierradb/core/event"
 )
 
-// Of two reads of a connection, the later one never shows an older state of a partition (contract D4, decision 0288).
+// Of two reads of a connection, the later one never shows an older state of a partition (contract D4).
 //
 // The reads of one partition are sent side by side, and are mostly answered in order. The session repeats a read whose
 // answer has come before an earlier read has ended, or from a shorter log. Reads of several partitions wait instead:
 // see openRequests.
+//
+// If each read waited for the one before it, a pipeline would take a round trip between nodes for each read. Another
+// node can't keep the order either: it does not know the sessions, so one cold read would hold up all clients of the
+// asking node. Reads that each need several answers from the replica do run one at a time, and so do EGETs that
+// alternate with other reads.
 
 // A readScope says what a request can show of the partitions.
 type readScope uint8

@@ -11,6 +11,14 @@ import (
 // A parked event may hold its stream. The group then forgets the stream's later events, and passes over new ones, so
 // they take no room in the window. When the hold ends, the stream gets a rest that begins after the parked event. The
 // order of the stream therefore never depends on the order in which operators replay or discard events.
+//
+// The record of the parked event is the only bookmark, and a stream has at most one hold. An event that a later one has
+// overtaken holds nothing, so the events that were parked before format 8 stop no stream.
+//
+// Parking the later events, too, would let one busy stream fill the list. Existing groups hold their streams from
+// ECLUSTER UPGRADE on, because their order would otherwise stay wrong by default. A held stream takes memory, and a new
+// leader reads the records from the oldest hold on. Held events are no lag, so they have a metric and an alert of their
+// own.
 
 // StreamHash stands for a stream in the record of a parked event. No client can find two streams with the same hash.
 type StreamHash [16]byte

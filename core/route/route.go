@@ -2,6 +2,11 @@
 // to a bucket. Servers and clients must compute the same result, and stored events could not
 // be found again if it changed. The package therefore depends on nothing else here, and its
 // tests compare it with published vectors.
+//
+// Streams with the same key in braces, such as order-{3} and invoice-{3}, share a partition, as keys do in Redis
+// Cluster. An explicit partition key does the same, but each later command has to name it, too, since the partition of
+// a command depends only on its own arguments. The error WRONGKEY reveals a key that was left out. It is no guarantee:
+// two appends that begin streams with one id and different keys at the same time may both succeed.
 package route
 
 import (

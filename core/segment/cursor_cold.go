@@ -7,7 +7,9 @@ import (
 	"sierradb/vfs"
 )
 
-// How a Cursor reads frames that are not in the page cache.
+// A frame is cold if it is not in the page cache. A Cursor that meets one gives up its turn to read, so that it holds
+// up no other session, and asks the disk for its next frames at once (prefetch.go). It keeps its buffers meanwhile. So
+// once such buffers take too much memory, further readers keep their turns while they wait.
 
 // read fills p from the present segment, as far as the file goes.
 func (c *Cursor) read(p []byte, off int64) (int, error) {

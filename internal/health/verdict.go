@@ -1,5 +1,9 @@
 // Package health judges the replies in which a node describes its cluster. The tool status and the console both use it,
 // so that they always agree.
+//
+// Scripts restart nodes by the exit code of status, and wait for its success before they go on. So the verdict passes
+// over what no restart cures, and what would keep such a script waiting for ever: a stuck consumer, clocks that differ,
+// and a placement that can't survive the loss of a zone.
 package health
 
 import (

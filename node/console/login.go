@@ -12,6 +12,11 @@ import (
 // The login page hands its name and password to the browser's own store for Basic authentication: see static/login.js.
 // So the node keeps no sessions and checks the password in each request, and the browser sends it to no other port of
 // the host, as it would a cookie.
+//
+// A session would also belong to one node, and its form would need POST, which the port refuses so that no web page can
+// send commands. Without sessions, a revoked password ends a login at once, and a login works on every node behind a
+// load balancer. In return, the form and the logout need JavaScript, and a login has no time limit. No standard says
+// when a browser keeps or drops a password, so the script checks the result of both steps.
 
 // Challenge answers that a request needs Basic authentication. A browser then opens its own dialog.
 func Challenge(w http.ResponseWriter, _ *http.Request, why string) {

@@ -13,6 +13,11 @@ import (
 
 // The overview and the list of consumers stay open for days, so they are made of parts with a budget. A part is read
 // only after some log has changed, which lets idle buckets sleep, and it then rests in proportion to its work.
+//
+// A change is an entry that some replica has applied. An entry that is merely in a log would not do: after a slow
+// commit of an erasure, the part would be read too early, and would keep showing the erased content. The work is
+// counted in requests, and not in time, which a busy machine prolongs. So on a busy store with many buckets, groups or
+// partitions, a part can be minutes old, and then shows its age.
 
 // These are variables so that tests don't depend on the speed of their machine.
 var (

@@ -1,5 +1,11 @@
 // Package embedded runs a store inside a Go program, with a client of it. It can also serve other clients, the web
 // console and the metrics on a port.
+//
+// The port has no TLS and no other options. A program that needs them calls tcp.Serve itself, and then has no console.
+// To have both, build a server program with the package cli.
+//
+// This package is separate from node, because node must not import the client, and a program that opens no port should
+// not have to link Prometheus.
 package embedded
 
 import (

@@ -9,6 +9,11 @@ import (
 // group has got all events, the Feed applies its filter to each commit, whether or not a fetch waits. The group never
 // reads the events that it does not select: its next answer only says how far the Feed has passed over them. That
 // answer comes with the first selected event, with a later tick of the replica, or when the group asks for it.
+//
+// Applying the filter only to waiting fetches would not do, because under steady appends the fetches of a thousand
+// groups would never get to wait. With that many idle groups, the place in a stored progress may be some seconds old,
+// and a new leader skips the events behind it by the index. In a log with a corrupt range, each group still reads each
+// event, because it must come upon the lost ones.
 
 // Passed says that a subscriber's selection has none of the events between its last answer and a place.
 type Passed struct {

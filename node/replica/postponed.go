@@ -12,13 +12,18 @@ import (
 )
 
 // Appends and heartbeats wait while a replica looks for the events of readers. So a lookup or a fetch never waits for
-// the disk, and those of one turn have a budget of reads (decision 0275). A request that can't be answered now is
-// postponed, and is repeated later. Its read index stays valid.
+// the disk, and those of one turn have a budget of reads (rule S32). A request that can't be answered now is postponed,
+// and is repeated later. Its read index stays valid.
 //
 //	   no budget left          a read is cold          there is room for a load
 //	------------------> due ----------------> cold --------------------------> loading
 //	                     ^                                                        |
 //	                     +--------------------------------------------------------+
+//
+// A load only fills the page cache: it keeps no bytes, and reports no error. So the code that replaces files need not
+// know of loads. Running the lookup itself on another goroutine would need a lock around the index. In return, a lookup
+// is repeated for each cold block that leads to another one. The lookups that an append needs still wait for the disk,
+// up to a limit of their own.
 
 const (
 	// TurnLookupReads is after how many reads of one turn no further lookup or fetch begins.

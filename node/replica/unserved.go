@@ -11,7 +11,11 @@ import (
 	"sierradb/node/replica/internal/evaluation"
 )
 
-// What clients of this node feel, for a survey: elections and heartbeats can go well while nobody is served.
+// Elections and heartbeats can go well while nobody is served, and a check for each known cause of such a stall would
+// miss the next one. So a replica measures how long its clients' requests have waited, and reports that in a survey.
+//
+// A broken cluster without clients therefore looks healthy until the first client comes. A probe that writes would
+// detect that, but would make an idle log grow.
 
 // Unserved is since when requests of one kind that came here have not been served.
 type Unserved struct {

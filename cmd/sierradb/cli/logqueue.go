@@ -17,6 +17,9 @@ const (
 // logQueue is a writer of lines that never waits. If nobody reads the log, or its disk is full, lines are dropped and
 // counted, and the log says how many are missing as soon as it can be written again. Otherwise a full pipe would hold
 // up whoever has something to say: replicas, the accept loop, the end of the process.
+//
+// A descriptor that does not block would need no queue. But that setting affects all programs that share the
+// descriptor, and a file on a network volume would still block. With the queue, kill -9 loses the last lines.
 type logQueue struct {
 	to      io.Writer
 	missing func(lines int) []byte // returns the line that says so

@@ -1,12 +1,3 @@
-// Package flow is the flow control of appends (decision 0274). It keeps a backlog in the connection that causes it, so
-// that the queues which all clients share stay short.
-//
-//	connection --> session ------> Queue of the gateway ------> replica or relay
-//	               Credits <------ one list for each sender <-- Ticket.Answer
-//
-// A gateway admits only as many appends as its bucket can answer in time (limit.go). The others wait in its [Queue],
-// where senders take turns. A session takes no command while its waiting appends have used up its [Credits], and TCP
-// then slows its client down. Each gateway goes by the answers that it sees, wherever the leader is.
 package flow
 
 import (

@@ -9,7 +9,7 @@ import (
 	"sierradb/core/event"
 )
 
-// What decision 0274 promises for any mix of senders, in virtual time.
+// What flow control promises for any mix of senders, in virtual time.
 
 const tickEvery = 100 * ms
 

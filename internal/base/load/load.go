@@ -4,6 +4,14 @@
 // a batch. So an operator's question needs no answer from the sessions, of which the busiest would answer last.
 //
 // The unit of work is one small event: docs/operating/security.md has the definition.
+//
+// Work is counted in events, and not in processor time, so that an operator can derive a rate from what an application
+// does. A request above the rate is delayed, and not refused, because its client would only send it again. The slow log
+// describes a command by its reads and appends, and not by its arguments, so no command can put a payload there.
+//
+// A read from the disk counts as much as one from the cache. Each node enforces the limits separately, so a client that
+// uses three nodes gets three times its rate. A node does not learn how long another node has searched for a condition,
+// and counts as much as for the connection's last condition that it has checked itself, or 8 units if there was none.
 package load
 
 import (

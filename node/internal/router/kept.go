@@ -9,10 +9,18 @@ import (
 )
 
 // A connection that reads several buckets page by page keeps its cursors from one page to the next, so that a page
-// sends nothing to a bucket whose next events are located already (decision 0261). A kept cursor has the locations of
-// events and the rank of the next one; only that of another node's bucket has content (remote_cursor.go). Before a page
-// delivers anything, each cursor is either as good as a new one, or is replaced by a new one. The memory of kept
-// cursors counts in the session's allowance.
+// sends nothing to a bucket whose next events are located already. A kept cursor has the locations of events and the
+// rank of the next one; only that of another node's bucket has content (remote_cursor.go). Before a page delivers
+// anything, each cursor is either as good as a new one, or is replaced by a new one. The memory of kept cursors counts
+// in the session's allowance.
+//
+// A page must still show each event that was acknowledged before its request. So each replica publishes how far it has
+// applied its log, and when it was last known to be current, and the page compares that with what its cursor remembers.
+// The cursor of another node's bucket is kept only at the end of its log. Otherwise each would run out of events at a
+// different time, and a page would wait for one round trip after another.
+//
+// A reader gains nothing if it pauses for longer than keptFor, or uses another connection for each page. When it stops,
+// up to two batches of locations for each bucket were looked up in vain.
 
 const (
 	// keptFor is how long cursors wait for the next page.

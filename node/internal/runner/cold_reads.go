@@ -6,8 +6,12 @@ import (
 )
 
 // coldReads limits the rate of the cold reads of lookups and scans while they slow the syncs of the logs down, by
-// filling the disk's queue or the processors (decision 0275). A reader waits after its reads, because the system sends
-// a read to the disk as soon as it finds it cold. It is safe for concurrent use.
+// filling the disk's queue or the processors. A reader waits after its reads, because the system sends a read to the
+// disk as soon as it finds it cold. It is safe for concurrent use.
+//
+// If something else slows the syncs down, cold reads fall to coldRateMin until the node has learned that they are not
+// the cause. The reads of consumer groups and of an embedding program are not limited, because one actor makes them for
+// many callers, who would all have to wait.
 type coldReads struct {
 	line chan struct{} // holds a token of the reader that waits for next
 	next time.Time     // when the next reader may go on; line guards it
