@@ -2,8 +2,12 @@
 // so that they always agree.
 //
 // Scripts restart nodes by the exit code of status, and wait for its success before they go on. So the verdict passes
-// over what no restart cures, and what would keep such a script waiting for ever: a stuck consumer, clocks that differ,
-// and a placement that can't survive the loss of a zone.
+// over what no restart cures, and what would keep such a script waiting for ever: a stuck consumer, a wrong clock that
+// the other nodes outvote, and a placement that can't survive the loss of a zone.
+//
+// A fault must not block its own remedy, which may be to add or restart a node. So there are two questions. Plain
+// status asks whether it is safe to rely on the cluster. With --wait, and in the procedures of "sierradb cluster", it
+// asks whether the next node may be restarted, added or removed, and passes over the faults of [IsAtRisk].
 package health
 
 import (

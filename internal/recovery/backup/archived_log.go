@@ -14,6 +14,13 @@ import (
 
 // An archive is restored segment by segment, each whole or not at all. A log goes from its last segment to its first: a
 // record deletes what precedes it, so each segment can be compacted as soon as it is downloaded.
+//
+// In the archive, a tombstone is as long as its event, so logs that are not compacted may not fit on the disk that held
+// the store. Compaction is never turned on automatically even so, because its deletions can't be undone afterwards.
+//
+// The caller downloads the objects in parallel, into a spool. One goroutine reads that and writes the store, so that
+// the simulator can run this code. In return, one core decompresses, verifies and packs all data. The names of the
+// objects don't tell how large the packed segments will be, so a restore can only warn that they may not fit.
 
 // copiesSegments reports whether the plan restores the logs of an archive as they are.
 func (p *Plan) copiesSegments() bool {

@@ -7,6 +7,16 @@
 // anew, since the live file would name entries that the target lacks.
 //
 // A backup has the buckets of which its node has a whole replica. A [Plan] combines the backups of several nodes.
+//
+// The tool must also work while the server is down, so it relies only on the files. Their commit index may be older
+// than the last acknowledged event, so the cut includes the complete frames behind it. A restored backup may therefore
+// have an event whose append was never answered, or that its Raft group has dropped later. It may also lack a deletion
+// that was acknowledged while the cut was being taken, because a backup that started over for each of those would never
+// end beside retention policies.
+//
+// Files are copied, and not linked, because recovery truncates files in place, and corruption of a linked file would
+// hit the store and its backup. A segment is compared with the target's copy byte by byte. Checksums would not reveal a
+// deletion or its undo, since a frame keeps its checksum when tombstones replace its events.
 package backup
 
 import (

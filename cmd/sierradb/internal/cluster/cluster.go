@@ -4,6 +4,10 @@
 // Each procedure first looks at the machines, and checks all that it can before it changes one. It may be interrupted
 // anywhere, and is then repeated from any current copy of the directory, because all its state is on the machines: see
 // [plan]. The procedures touch the world only through [World], so the tests enumerate their faults on fake machines.
+//
+// The server itself never logs in to another machine. The procedures call the system's ssh, so that keys, users and
+// jump hosts work as they do for the operator. Each call sends the script that is to run, since the machine may have
+// another release of sierradb, or none.
 package cluster
 
 import (

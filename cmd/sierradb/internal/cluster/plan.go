@@ -10,6 +10,19 @@ import (
 	"sierradb/internal/base/shell"
 )
 
+// A restore writes the store into a new data directory on the same disk, and so needs space for two stores. Its proof
+// that the new store has every event holds only while no old node takes appends. So it first locks each old directory
+// with a file, and the systemd unit refuses to start while that file exists. The stage decided is recorded before
+// anything is installed, so cancel never has to install the old files again, and can skip a dead machine.
+//
+// Two runs must not restore one cluster at once, but a lock could be left behind by a run that dies. Instead, a run
+// replaces the plan on each machine by compare-and-set, and each operation names the plan that it belongs to. So an
+// earlier run can do nothing more once a later one has stored its plan, not even by a call that arrives late.
+//
+// The number of a run is above those of all plans that it finds, and at least the present time. The time matters after
+// a lost site: a run at the new site can't see the plans on the lost machines, but must be the newer one if they
+// return.
+
 // A stage says how far a restore has come.
 //
 //	begun ──> decided ──> finished

@@ -15,6 +15,9 @@ import (
 // Status returns what "sierradb status" can't know of a cluster with so many nodes and such a replication factor,
 // because it sees neither the machines nor the directory. A fault makes it unsafe to go on, and a note does not. Status
 // changes nothing, not even the directory.
+//
+// A machine that does not answer gets only a note, because the status must work in an incident and without ssh. So
+// success says nothing about the files of such a machine.
 func (o *Operator) Status(nodes, factor int) (faults, notes []string) {
 	notef := func(format string, args ...any) { notes = append(notes, "note: "+fmt.Sprintf(format, args...)) }
 	found := make([]*machine, len(o.Cluster.Nodes))

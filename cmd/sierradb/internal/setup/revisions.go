@@ -9,6 +9,14 @@ import (
 	"strings"
 )
 
+// The operator keeps copies of the directory, and installing from an outdated one would silently take back later
+// changes. So each change of the nodes' files adds a revision, whose id depends on that of the revision before it, as
+// in Git. A counter would not detect that two copies have both been changed.
+//
+// Revisions stay out of Git, because a clone would look current although it has older secrets. No tool merges two
+// copies, and the nodes can't supply what a copy lacks: they have neither the passwords nor the certificate authority.
+// New machines have no revisions, so after a lost site they accept any copy, even an outdated one.
+
 const (
 	revisionsFile = ".revisions"
 

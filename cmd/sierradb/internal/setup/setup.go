@@ -1,6 +1,15 @@
 // Package setup writes the directory from which an operator runs a cluster: its secrets, its settings, and the scripts
 // that install them on the machines. It logs in to no machine. A run derives everything else from the files that are
 // there, and replaces no secret or key, so it can be repeated.
+//
+// The directory also keeps the program that the nodes run, because a routine renewal of certificates would otherwise
+// install whichever release is on the operator's machine. Each script makes all of its checks before it replaces a
+// file. It refuses to drop a setting that somebody has added on the machine, to replace the secret unless the old one
+// stays configured, and to move a node to another data directory unless a restore has locked the old one.
+//
+// All machines get the same settings, apart from their zones and what a drop-in file for systemd adds. Replacing the
+// certificate authority takes the operator three steps, because only the operator knows when all clients trust the new
+// one.
 package setup
 
 import (

@@ -18,6 +18,9 @@ import (
 // A framed export begins with a header line and ends with a line that counts its events, so that an import can tell
 // whether the file is complete. The header lists the streams with gaps, so that even the import of a pipe can stop
 // before it appends.
+//
+// The end line has no checksum, so that it stays valid if a tool such as jq reformats the file. To list the gaps first,
+// a framed export reads the events twice.
 
 // The versions of the header. An export with --after has its own, since a release that doesn't check it must refuse it.
 const (

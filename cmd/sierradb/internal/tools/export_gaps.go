@@ -18,6 +18,10 @@ import (
 
 // An import renumbers the events of a stream, so its target does not show that some are missing, and an aggregate
 // would take the rest for the whole history. Only the export can tell, from the versions.
+//
+// The import could fill each gap instead of refusing the file. But placeholders that it then trims would need the right
+// to delete, and that trim could delete events that the stream had before. Events that look erased would reach readers
+// where the source delivers nothing, and would mislead a read from a given time by their timestamp of 0.
 
 // A gapList names the streams of which an export lacks events.
 type gapList struct {

@@ -11,6 +11,9 @@ import (
 // An import only appends, so a new event can't get its place if the store has a later event of the file. But if the
 // stream only ends with events that the file lacks, such as those that the source has deleted since an earlier
 // import, the new event may follow them, unless it is older or the file is filtered.
+//
+// An import never deletes an event that the file lacks, because a filtered export looks exactly like that of a store
+// with deletions.
 
 // A gap is the first new event of a stream that does not end with the previous event of the file. If the file has no
 // previous event, as in an incremental import, only an event that is older than the stream's last one is a gap.
