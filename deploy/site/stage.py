@@ -1,6 +1,10 @@
 """Writes the repository's Markdown pages and the site's settings into a folder, as Zensical needs them: stage.py FOLDER
 
 The project has no public address, so each source file that a page links to becomes a page of the site, too.
+
+The pages stay plain Markdown, because tests run their listings, and most readers see them on a code host. So this
+script adds what only a site needs, such as tabs and the navigation. For the same reason, a page has the code of its
+examples written out, and a test compares that with the example program.
 """
 
 import json

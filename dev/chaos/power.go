@@ -16,6 +16,14 @@ import (
 // Power cuts for real servers. kill -9 keeps the page cache, so it can't show a missing sync. Instead, strace records
 // a short round (power_record.go), the replay rebuilds the disks as a power cut would leave them at some moments
 // (power_replay.go), and new servers start on each set of disks (power_judge.go).
+//
+// The new servers run on another file system. On the same mount, and without a reboot, they would conclude that all of
+// their unsynced writes have survived.
+//
+// A wrapper of vfs.FS would show neither the real system calls nor their order across nodes. A virtual machine or a
+// logging block device would need root, and would show only what one file system happens to do. But strace changes the
+// timing, and so which races occur. A new system call fails the test until the replay supports it, and writes through a
+// memory mapping or io_uring can't be replayed.
 
 const (
 	// cutsPerRecording is the most power cuts that are made of one recording.

@@ -5,6 +5,11 @@
 // [New] draws a general plan from a seed, and [Draw] lets some seeds concentrate on a [Profile]. [Plan.Text] writes a
 // plan in a form that people read and edit, and [Parse] reads it back. Taking a fault or a class of faults out of a
 // plan ([Plan.Without]) changes nothing else of it.
+//
+// A seed gives the same run only until the generator changes, so a regression test saves its plan as text. That text
+// can also have the clients' requests, and shrinking works on those: generated requests depend on earlier ones, so
+// removing one would change all that follow. A saved plan does not fix the order of scheduling, so the test runs it
+// with several seeds.
 package plan
 
 import (

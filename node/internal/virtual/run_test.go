@@ -4,6 +4,10 @@
 //
 // A seed fixes the settings and the faults of a run, but not the order of goroutines, so a run can't be replayed. A
 // failure prints its history instead. With -v, the history is printed as it happens, which also survives a panic.
+//
+// Virtual time stands still while a goroutine waits for a mutex. So the only disk operations that take time here are
+// those that run without a lock: the syncs of segments on a node without a journal. Event loops, real files and signals
+// need tests with real processes.
 package virtual
 
 import (

@@ -2,6 +2,14 @@
 
 TestProcedures starts this program with a server's binary and a PostgreSQL. A trial is one that trials.py describes, or
 the name of a fault in planted.py. The words selection, all and planted stand for lists of trials.
+
+If a page omits a step, each command still succeeds, but the application ends up with wrong data. The simulator can't
+find that, because the server has kept its promises, and neither can a test with its own copy of the steps. So the page
+decides what is done, and in which order: a trial runs each printed block, and calls a function for each step in prose
+when it reaches that phrase. A reworded step can therefore fail the test, whose message names the phrase.
+
+Most faults show only when two procedures are combined, so the trials run pairs of them, in sequence and nested. The
+ledger allows a repeated job only for named events, because allowing every repeat would hide real faults.
 """
 
 import argparse
