@@ -10,7 +10,8 @@ import (
 )
 
 // The checkpoint of an exhaustive read model lists the types of which it has skipped no event. Any other has only a
-// digest of its filter, so the client asks a node which smaller filter would fit. docs/decisions/0323 has the rules.
+// digest of its filter, so the client asks a node which smaller filter would fit. docs/internals/positions.md has the
+// rules.
 
 const (
 	subsetsMax = 300 // enough for one of 300 names, two of 24, three of 12, or all of 8

@@ -9,6 +9,19 @@ import (
 	"time"
 )
 
+// Many applications wait in each request, and a read of all buckets sends messages to most nodes, so a wait needs as
+// few reads as possible. It begins with a probe, which reads one page from the checkpoint on. If that page has all that
+// the model lacks, the call then only polls the checkpoint. Otherwise it notes the end of each log, and waits for
+// those. A checkpoint with a filter may never reach them, so the call also searches for a selected event in between.
+// The probe is sent even for a model that is up to date, because only a node can detect that a restore has lost applied
+// events.
+//
+// A call can't use a probe that is already running, which may have missed the caller's latest write. So all calls that
+// arrive during a probe share the next one, and a call can take as long as two probes.
+//
+// A restore may split the buckets during a wait. The call then waits for the ends of the new logs, which may be later
+// than it needs, because a node can translate only a position, and a list of ends is none.
+
 const (
 	longestPoll = 200 * time.Millisecond
 	// A probe holds up other calls for so long at most, since its connection may be dead.

@@ -7,6 +7,16 @@ import (
 )
 
 // This file has the loop of a worker, and decides when and how much it reads.
+//
+// One loop serves any number of slots, each of which runs one job at a time. The worker reads for its free slots, and
+// for readAheadFor beyond them, so that slow jobs spread over the workers and quick ones need few round trips. One
+// connection reads, and another one acknowledges and renews, because a blocked read would delay that.
+//
+// When a connection closes, the first unacknowledged event of each of its streams loses a try, even if its handler
+// never began, and all of its events become suspect. So a worker starts a suspect job only after the group has answered
+// all its other acknowledgements and releases. The next crash then costs only the job that has caused it. In return,
+// suspect jobs run one after the other. A job in its last try is suspect, too, so many failing jobs slow a worker down,
+// unless their handler pauses the group.
 
 const (
 	// workWait is how long one request waits for events: less than the client waits for a silent node.

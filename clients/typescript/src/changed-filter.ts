@@ -1,5 +1,5 @@
 /**
- * Checks that a checkpoint has passed no event which a read model wants. docs/decisions/0323 has the rules.
+ * Checks that a checkpoint has passed no event which a read model wants. docs/internals/positions.md has the rules.
  *
  * The checkpoint of an exhaustive model lists the types of which it has skipped no event. Any other has only a digest of its filter, so
  * the client asks a node which smaller filter would fit.
