@@ -64,6 +64,9 @@ func (c *Cache[S]) Save(store func(state S, checkpoint string) error) error {
 }
 
 // Restore replaces the content of the cache by a snapshot. An empty checkpoint empties the cache.
+//
+// Discard the stored snapshots of a cache when you change how its state evolves, because the client does not notice
+// that.
 func (c *Cache[S]) Restore(state S, text string) error {
 	var last checkpoint
 	if m := checkpointText.FindStringSubmatch(text); m != nil {

@@ -21,6 +21,13 @@ import (
 // its decoder notices another value. A default that differs between two reads makes an event unreadable.
 //
 // T may have neither unexported fields nor interfaces, since their values would not come back.
+//
+// The client's checks miss these losses: a default that changes slowly, like today's date, or only when the program
+// starts; a field that an upcaster's old type declares, and that the upcaster ignores; and a part that a value's own
+// method Equal does not compare. If your own decoder drops a field in only some elements of a list, the client tries
+// the first eight elements whose field does not come back, and misses a loss in a later one. The client also can't tell
+// whether your own codec reads a number as the enum or the time that the writer has meant, so store an enum as its
+// name, and a time as text.
 type EventType[T any] struct {
 	Name string
 	// Schema is the one that the program writes; zero: 1. From 2 on, the metadata has it, as {"schema":2}.

@@ -20,6 +20,10 @@ const requestHashField = "$requestHash"
 // content. So if the request has personal data or a password, pass an HMAC of it.
 //
 // The search for the hash needs all buckets, so the call fails while one is unavailable.
+//
+// Two simultaneous requests with the same id and different content can both succeed if they write to different
+// partitions. Nothing is checked if the first call's first event is deleted, has no hash, or is one that the user may
+// not read. A commit with other data then still fails with IDCONFLICT while the first call's events exist.
 func (o *Once) WithContent(content []byte) *Once {
 	return &Once{c: o.c, cause: o.cause, step: o.step, content: new(string(content))}
 }

@@ -43,6 +43,9 @@ type Options struct {
 	//
 	// For that, the append carries a tick: see the command ETICK. If the client has read at its usual node, it must first
 	// ask that node for the tick.
+	//
+	// No tick travels with a message from another program, such as an HTTP request. So readers can get an append before
+	// a cause of which the client has learned only that way.
 	AppendToLeaders bool
 	// DisableRoutedReads sends all reads to the client's usual node. By default, the reads of a stream go to the leader of
 	// its bucket if the usual node has no replica of it, on the same connections as AppendToLeaders. That covers scans,

@@ -39,6 +39,9 @@ func isOpen(position string) bool {
 
 // Reached says whether a reader has come as far as an append or another event. reader is the position that a read
 // model has stored, wanted that of [Client.Commit]. It asks no node. Positions of two stores give [ErrWrongPosition].
+//
+// After a restore, the result can be true for an append that the reader has never seen. A read model's wait does not
+// have that flaw.
 func Reached(reader, wanted string) (bool, error) {
 	if reader == Start {
 		return false, nil

@@ -99,6 +99,9 @@ func (m *ReadModel) CatchUp(ctx context.Context) error {
 }
 
 // Lag returns how long ago the Time of the first missing event is, or 0. It works while no instance runs.
+//
+// It goes by the events' timestamps, so imported events with old ones give a very high result, and erased events don't
+// count.
 func (m *ReadModel) Lag(ctx context.Context) (time.Duration, error) {
 	b := modelBacklog{m: m}
 	if err := b.readEnds(ctx); err != nil {

@@ -52,6 +52,8 @@ export type AggregateOptions<State, E extends Events = Events> = {
    * After a correction, loads use a stream's next snapshot. Unless the part was only a cache, also change the revision,
    * because an earlier snapshot may be wrong without a mark. Keep the old revision for trimmed streams, which can't be
    * loaded without their snapshots.
+   *
+   * The client can't inspect a `#private` field. If a snapshot changes one, loads begin with the changed state.
    */
   snapshot?: SnapshotOptions<State> | undefined;
   /** Passes over trimmed and erased events, in place of throwing `IncompleteHistory`. */
@@ -62,7 +64,8 @@ export type AggregateOptions<State, E extends Events = Events> = {
    *
    * If the option was a mistake, remove it and change the revision, because later snapshots were computed from a wrong
    * state. The option overrides only the mark: a state whose copy is unequal still gets no snapshot, and a snapshot
-   * that lacks a field or does not fit the codec is still passed over.
+   * that lacks a field or does not fit the codec is still passed over. The exception is a snapshot that lacks a field,
+   * and whose earlier events are deleted: loads use it.
    */
   trustSnapshots?: boolean | undefined;
 };

@@ -59,7 +59,12 @@ export class Cache<State, E extends Events = Events> {
     return { state: this.#held.state, checkpoint: `${sequence}:${id}:${scope}` };
   }
 
-  /** Replaces the content of the cache by a snapshot. An empty checkpoint empties the cache. */
+  /**
+   * Replaces the content of the cache by a snapshot. An empty checkpoint empties the cache.
+   *
+   * Discard the stored snapshots of a cache when you change how its state evolves, because the client does not notice
+   * that.
+   */
   restore({ state, checkpoint }: { state: State; checkpoint: string }): void {
     const match = checkpointText.exec(checkpoint);
     if (!match && checkpoint !== '') throw new SierraError(`INVALIDARG "${checkpoint}" is not the checkpoint of a cache`);

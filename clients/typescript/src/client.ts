@@ -98,6 +98,9 @@ const pagingOptions = ['stream', 'streams', 'partitionKey', 'partition', 'prefix
  *
  * Concurrent reads share one pipelined connection, and concurrent appends another. The second is closed after 10 to 20
  * idle seconds.
+ *
+ * With `?spread=true` at the end of the URL, the client tries the nodes in a random order, which is the same for all
+ * clients of the process.
  */
 export class SierraDB<E extends Events = Events> {
   readonly #nodes: Nodes;

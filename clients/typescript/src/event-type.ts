@@ -51,6 +51,12 @@ type Uninferred<T> = [T][T extends unknown ? 0 : never];
  * Your own decoder or upcaster reads a field if it asks for it by name. If it only copies the field with the whole
  * object, as `...old` does, its result must depend on the field. The client may call it several times, so it must have
  * no effects.
+ *
+ * The client's checks miss these losses: a default that changes slowly, like today's date, or only when the program
+ * starts; a field that your own code looks up, and then discards; and a part that a value's own `equals` does not
+ * compare. A test that freezes the clock also hides a default such as `Date.now`. The client also can't tell whether
+ * your own codec reads a number as the enum or the time that the writer has meant, so store an enum as its name, and a
+ * time as text.
  */
 export function eventType<T>(name: string, codec: Codec<T>, options: EventTypeOptions<Uninferred<T>> = {}): EventType<T> {
   if (typeof name !== 'string' || name === '') throw new TypeError(`eventType takes the name of the events first, got ${kindOf(name)}`);

@@ -11,6 +11,7 @@ import type { Selected, Selection } from './selection.js';
  *
  * With `onLost`, the loop goes on from a position whose events a restore or a recovery has removed. The callback gets the first
  * lost sequence of each affected partition, and must discard what the program has from there on; the loop waits for it.
+ * If the program ends before it has stored a later position, the callback runs again at its next start.
  */
 export type Paging = Selected & { untilEnd?: boolean; signal?: AbortSignal; onLost?: (from: Map<number, number>) => unknown };
 

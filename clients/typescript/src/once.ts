@@ -81,6 +81,10 @@ export class Once<E extends Events = Events> {
    * all partitions. That hash has no key, so a reader can test guesses of the content against it.
    *
    * The search for the hash needs all buckets, so the call fails while one is unavailable.
+   *
+   * Two simultaneous requests with the same id and different content can both succeed if they write to different
+   * partitions. Nothing is checked if the first call's first event is deleted, has no hash, or is one that the user may
+   * not read. A commit with other data then still fails with IDCONFLICT while the first call's events exist.
    */
   withContent(content: string | Uint8Array): Once<E> {
     if (typeof content !== 'string' && !ArrayBuffer.isView(content)) {

@@ -16,6 +16,9 @@ export function checkStart(position: unknown): void {
 /**
  * Whether a reader has come as far as an append or another event. `reader` is the position that a read model has stored,
  * `wanted` that of `commit`. No server is asked.
+ *
+ * After a restore, the result can be true for an append that the reader has never seen. A read model's wait does not
+ * have that flaw.
  */
 export function reached(reader: string | undefined, wanted: string): boolean {
   if (!reader) return false;

@@ -139,7 +139,12 @@ export class ReadModel {
     return skip(this.#model, eventId);
   }
 
-  /** The milliseconds since the `time` of the first missing event, or 0. It works while no instance runs. */
+  /**
+   * The milliseconds since the `time` of the first missing event, or 0. It works while no instance runs.
+   *
+   * It goes by the events' timestamps, so imported events with old ones give a very high result, and erased events
+   * don't count.
+   */
   async lag(): Promise<number> {
     const model = this.#model;
     const backlog = await new Backlog(model).readEnds();

@@ -207,7 +207,10 @@ class SierraDB:
     client gives a connection up if its node neither sends nor takes a byte for 15 seconds. With several addresses, a
     lower `patience` shortens that time.
 
-    Each thread has a connection of its own. Additional connections are closed after 10 to 20 idle seconds."""
+    Each thread has a connection of its own. Additional connections are closed after 10 to 20 idle seconds.
+
+    With `?spread=true` at the end of `url`, the client tries the nodes in a random order. That order is the same for
+    all clients of the process, and of the processes that it forks afterwards."""
 
     def __init__(
         self,
@@ -497,6 +500,7 @@ class SierraDB:
 
         With `on_lost`, the loop goes on from a position whose events a restore or a recovery has removed. The callback
         gets the first lost sequence of each affected partition, and must discard what the program has from there on.
+        If the program ends before it has stored a later position, the callback runs again at its next start.
 
         With `allow_deleted=False`, a loop over the store or a partition raises `IncompleteHistory` in place of passing
         over trimmed events of its prefixes. Erased events don't count.

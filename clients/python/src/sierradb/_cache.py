@@ -55,7 +55,10 @@ class Cache(Generic[State]):
             return copy.deepcopy(self._state), ":".join(map(str, self._last))
 
     def restore(self, state: State, checkpoint: str) -> None:
-        """Replaces the content of the cache by a snapshot. An empty checkpoint empties the cache."""
+        """Replaces the content of the cache by a snapshot. An empty checkpoint empties the cache.
+
+        Discard the stored snapshots of a cache when you change how its state evolves, because the client does not
+        notice that."""
         match = _CHECKPOINT.fullmatch(checkpoint)
         if checkpoint and not match:
             raise SierraError(f"INVALIDARG {checkpoint!r} is not the checkpoint of a cache")

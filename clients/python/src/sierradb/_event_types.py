@@ -63,7 +63,15 @@ class EventType(Generic[Data]):
     that it drops. `tags` gives the tags of a new event.
 
     A codec or an upcaster has read a field if it looks the field up, or if its result depends on the field. Pydantic's
-    `exclude=True` does not replace `unstored`, because it may be meant only for the replies of an API."""
+    `exclude=True` does not replace `unstored`, because it may be meant only for the replies of an API.
+
+    The client's checks miss these losses: a default that changes slowly, like today's date, or only when the program
+    starts; and a field that your own code looks up, and then discards. A test that freezes the clock also hides a
+    default such as `now`. The client also can't tell whether your own codec reads a number as the enum or the time that
+    the writer has meant, so store an enum as its name, and a time as text.
+
+    In a field of pydantic with the type `Any` or `Sequence`, a tuple comes back as a list, without a warning. Pydantic
+    stores a tiny decimal with an exponent, as in "3E-9", which code that parses the text must accept."""
 
     def __init__(
         self,

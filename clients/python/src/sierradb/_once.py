@@ -120,7 +120,11 @@ class View(Generic[Committed, Decided, Returned]):
         metadata, and first looks for that in all partitions. That hash outlives `forget`, so pass an HMAC of content
         that has personal data.
 
-        The search for the hash needs all buckets, so the call fails while one is unavailable."""
+        The search for the hash needs all buckets, so the call fails while one is unavailable.
+
+        Two simultaneous requests with the same id and different content can both succeed if they write to different
+        partitions. Nothing is checked if the first call's first event is deleted, has no hash, or is one that the user
+        may not read. A commit with other data then still fails with IDCONFLICT while the first call's events exist."""
         if not isinstance(content, str | bytes):
             raise TypeError(f"content is a {type(content).__name__}, expected a text or bytes that each try repeats")
         _reuse.check_text(self._commands.strictness, content)

@@ -32,7 +32,10 @@ def check_since(strictness: Strictness, position: object, strict: bool | None) -
 
 def reached(reader: str | bytes | None, wanted: str | bytes) -> bool:
     """Whether a reader has come as far as an append or another event. `reader` is the position that a read model has
-    stored, `wanted` that of `commit`. No server is asked."""
+    stored, `wanted` that of `commit`. No server is asked.
+
+    After a restore, the result can be true for an append that the reader has never seen. A read model's wait does not
+    have that flaw."""
     if not reader:
         return False
     have, want = _parse(reader), _parse(wanted)

@@ -60,7 +60,14 @@ class _Instance:
 
 class ReadModel(_Instance):
     """Tables that a handler derives from events. Any number of processes may run it, and each event takes effect once.
-    Get it from `SierraDB.read_model`."""
+    Get it from `SierraDB.read_model`.
+
+    The model does not run in a forked child, where the copies of its psycopg connections don't work either.
+
+    Give a pool of psycopg a `check`, or it lends broken connections after a restart of PostgreSQL, so that `wait` and
+    `lag` fail. To notice a failover, the model relies on the time limits of TCP. So it keeps waiting behind a proxy
+    that acknowledges its packets, and may wait long on other systems than Linux. If the pool tests a connection before
+    it lends it, put `tcp_user_timeout=10000` into the database's URL."""
 
     def __init__(self, model: Model) -> None:
         super().__init__(model)
@@ -104,7 +111,10 @@ class ReadModel(_Instance):
         finish(Wait(self._model, seconds(timeout)).run(stream, partition_key))
 
     def lag(self) -> float:
-        """The seconds since the `time` of the first missing event, or 0. It works while no instance runs."""
+        """The seconds since the `time` of the first missing event, or 0. It works while no instance runs.
+
+        It goes by the events' timestamps, so imported events with old ones give a very high result, and erased events
+        don't count."""
         return finish(self._model.lag())
 
     def skip(self, event_id: str | uuid.UUID) -> None:

@@ -81,6 +81,11 @@ public final class Aggregate<S> {
      * <p>Let the aggregate's {@code initial} make a new state at each call. If it returns a constant, each load begins
      * with a copy from JSON, which lacks any comparator, and the client warns.
      *
+     * <p>The client can't see a change in the access order of a {@code LinkedHashMap}, or in the order of a collection
+     * that a constructor copies from an unordered one. It also misses an object that the state holds twice behind a
+     * read-only view, in a class of a module that is closed to reflection, or in a class of the JDK that is no
+     * collection. Loads then begin with the changed state.
+     *
      * @param revision only snapshots with this text are used. Give it a name and a number, as in {@code balance-1}, and
      *     raise the number whenever the state or the way to it changes.
      * @param every a decision that has read so many events since the last snapshot writes a new one

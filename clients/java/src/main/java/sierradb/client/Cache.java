@@ -72,7 +72,12 @@ public final class Cache<S> {
         }
     }
 
-    /** Replaces the content of the cache by a snapshot. An empty checkpoint empties the cache. */
+    /**
+     * Replaces the content of the cache by a snapshot. An empty checkpoint empties the cache.
+     *
+     * <p>Discard the stored snapshots of a cache when you change how its state evolves, because the client does not
+     * notice that.
+     */
     public void restore(S saved, String checkpoint) {
         Matcher parts = CHECKPOINT.matcher(checkpoint);
         if (!checkpoint.isEmpty() && !parts.matches()) {

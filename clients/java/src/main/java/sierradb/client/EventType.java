@@ -26,6 +26,12 @@ import java.util.stream.Stream;
  *         .schema(2).upcaster(1, codecOf(InEuros.class), old -> new Deposit(old.euros() * 100));
  * }</pre>
  *
+ * <p>The client's checks miss these losses: a default that changes slowly, like today's date, or only when the program
+ * starts; a field that an upcaster's old type declares, and that the upcaster ignores; and, in a set of more than 100
+ * elements without {@code equals}, a change below their first three levels of fields. The client also can't tell
+ * whether your own codec reads a number as the enum or the time that the writer has meant, so store an enum as its
+ * name, and a time as text.
+ *
  * @param <T> the type of the data
  */
 @CheckReturnValue

@@ -86,6 +86,10 @@ public final class Once {
      * events. So if the content is personal or secret, pass its HMAC.
      *
      * <p>The search for the hash needs all buckets, so the call fails while one is unavailable.
+     *
+     * <p>Two simultaneous requests with the same id and different content can both succeed if they write to different
+     * partitions. Nothing is checked if the first call's first event is deleted, has no hash, or is one that the user
+     * may not read. A commit with other data then still fails with IDCONFLICT while the first call's events exist.
      */
     @CheckReturnValue
     public Once withContent(byte[] bytes) {

@@ -153,6 +153,9 @@ public final class Options {
      *
      * <p>For that, the append carries a tick: see the command ETICK. If the client has read at its usual node, it must
      * first ask that node for the tick.
+     *
+     * <p>No tick travels with a message from another program, such as an HTTP request. So readers can get an append
+     * before a cause of which the client has learned only that way.
      */
     public Options appendToLeaders(boolean enabled) {
         Options o = copy();

@@ -54,6 +54,9 @@ public final class Position {
      * asked. A reader that has caught up need not have reached {@link SierraDB#end()} or the position of a deletion:
      * {@link Follower#await} handles those, too.
      *
+     * <p>After a restore, the result can be true for an append that the reader has never seen. A read model's wait does
+     * not have that flaw.
+     *
      * @throws SierraException {@code WRONGPOS} if the positions belong to different stores; {@code INVALIDARG} if no
      *     node has returned the wanted one
      */

@@ -167,6 +167,9 @@ public final class ReadModel implements AutoCloseable {
     /**
      * Returns how long ago the time of the first missing event is, or zero. It works while no instance runs.
      *
+     * <p>It goes by the events' timestamps, so imported events with old ones give a very high result, and erased events
+     * don't count.
+     *
      * @throws IncompleteHistoryException if events that the tables lack are trimmed
      */
     public Duration lag() throws SQLException {

@@ -136,6 +136,9 @@ public final class Selection {
      * {@code WRONGPOS}. The callback gets the first lost sequence of each affected partition, and must discard what the
      * program has from there on. It runs before the next page, in the thread that opens or reads the pages, and an
      * exception of it ends the reading.
+     *
+     * <p>If the program ends before it has stored a later position, the callback runs again for the same loss at its
+     * next start.
      */
     public Selection onLost(Consumer<Map<Integer, Long>> discard) {
         return new Selection(streams, partitions, query, untilEnd, eventPositions, mistake,

@@ -301,6 +301,9 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
      * Defines a read model in an SQL database, which keeps its checkpoint in the table of
      * {@link ReadModel#CHECKPOINT_TABLE_SQL}. A new name begins at the start. Give it a pool of at least two
      * connections, so that it can tell a slow statement from a lost connection.
+     *
+     * <p>If the pool lends closed connections again, as Tomcat's does without {@code testOnBorrow}, the model does not
+     * recover from a failover of PostgreSQL, and its log says so.
      */
     @CheckReturnValue
     public ReadModel readModel(String name, DataSource database, Projection projection) {
