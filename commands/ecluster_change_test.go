@@ -161,7 +161,7 @@ func TestECluster_AdviceCanBeFollowed(t *testing.T) {
 	f(func(c *status.Cluster) {
 		lose(c)
 		c.Map = nil
-	}, "start node 4 again; if its disk is lost, see Replace a node in docs/operating/failures.md")
+	}, "start node 4 again; if its disk is lost, see Replace a node in docs/operating/cluster.md")
 	f(func(c *status.Cluster) {
 		lose(c)
 		c.Nodes[4].Refused, c.Nodes[4].Reason = true, "the secrets differ"

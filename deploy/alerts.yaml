@@ -112,7 +112,7 @@ groups:
           description: >-
             If this server was restored to replace the cluster that calls it, keep it running, and stop the old
             machine that sierradb status names. Only if that cluster is still in use, stop this server, keep its
-            directory, and let the machine join with a new one. See "Replace a node" in docs/operating/failures.md.
+            directory, and let the machine join with a new one. See "Replace a node" in docs/operating/cluster.md.
 
       # A node that is cut off misses all others, so the majority decides. A node without replicas endangers no bucket.
       - alert: SierraNodeGone
@@ -126,7 +126,7 @@ groups:
           summary: "Node {{ $labels.node }} is unreachable: do not stop another node"
           description: >-
             Start the node again, or replace it if its disk is lost. Stop no other node meanwhile. See "Replace a
-            node" in docs/operating/failures.md.
+            node" in docs/operating/cluster.md.
 
       - alert: SierraNodeUnused
         expr: >-

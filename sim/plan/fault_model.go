@@ -2,7 +2,7 @@ package plan
 
 import "slices"
 
-// The fault model says what the product promises to survive (docs/operating/failures.md). The plan of a run alone
+// The fault model says what the product promises to survive (docs/guarantees.md). The plan of a run alone
 // decides on which side of it the run is: no state of a node does.
 
 // latentKinds are the faults in which a disk reports success, and has or returns other bytes than were written.

@@ -64,7 +64,7 @@ func (o *Operator) Roll() error {
 	}
 	if stopped := o.machinesWith(func(m *machine) bool { return !m.isRunning }); len(stopped) > 0 {
 		return fmt.Errorf("the server does not run on %s: run 'sierradb cluster start'. If its disk is dead, first see "+
-			"Replace a dead disk in docs/operating/production.md", hostsOf(stopped))
+			"Replace a node in docs/operating/cluster.md", hostsOf(stopped))
 	}
 	own, err := o.ReadCopy()
 	if err == nil {

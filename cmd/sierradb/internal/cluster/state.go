@@ -141,8 +141,8 @@ func (s State) explain() string {
 			"and run 'sierradb cluster retire %[1]d'", n.Index))
 	}
 	if strings.Contains(s.Verdict, health.ReplicaFailed) {
-		clauses = append(clauses, "if that disk is dead, interrupt this command, and see Replace a dead disk in "+
-			"docs/operating/production.md")
+		clauses = append(clauses, "if that disk is dead, interrupt this command, and see Replace a node in "+
+			"docs/operating/cluster.md")
 	}
 	return strings.Join(clauses, "; ")
 }
