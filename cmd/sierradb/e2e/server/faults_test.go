@@ -15,12 +15,12 @@ import (
 	"sierradb/internal/testkit/slowtest"
 )
 
-// The table of faults in docs/operating/troubleshooting.md is printed by these tests and those of trouble_test.go:
+// The table of faults in docs/internals/benchmarks.md is printed by these tests and those of trouble_test.go:
 //
 //	go test ./cmd/sierradb/e2e/server -run 'Fault|Trouble' -update
-var updateTable = flag.Bool("update", false, "write the table of faults into docs/operating/troubleshooting.md")
+var updateTable = flag.Bool("update", false, "write the table of faults into docs/internals/benchmarks.md")
 
-const operations = "../../../../docs/operating/troubleshooting.md"
+const benchmarksPage = "../../../../docs/internals/benchmarks.md"
 
 // faultNames are the rows of the table.
 var faultNames = []string{
@@ -58,16 +58,16 @@ func writeFaults() error {
 		}
 		table += faultRows[name] + "\n"
 	}
-	text, err := os.ReadFile(operations)
+	text, err := os.ReadFile(benchmarksPage)
 	if err != nil {
 		return err
 	}
 	head, rest, ok := strings.Cut(string(text), begin)
 	_, tail, ok2 := strings.Cut(rest, end)
 	if !ok || !ok2 {
-		return fmt.Errorf("%s has no place for the table", operations)
+		return fmt.Errorf("%s has no place for the table", benchmarksPage)
 	}
-	return os.WriteFile(operations, []byte(head+begin+table+"\n"+end+tail), 0o644)
+	return os.WriteFile(benchmarksPage, []byte(head+begin+table+"\n"+end+tail), 0o644)
 }
 
 // TestFault_Table: the manual says what each of these faults costs.
@@ -75,13 +75,13 @@ func TestFault_Table(t *testing.T) {
 	if *updateTable {
 		t.Skip("the table is written when all tests have run")
 	}
-	text, err := os.ReadFile(operations)
+	text, err := os.ReadFile(benchmarksPage)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range faultNames {
 		if !strings.Contains(string(text), "\n| "+name+" | ") {
-			t.Errorf("%s lacks the fault %s", operations, name)
+			t.Errorf("%s lacks the fault %s", benchmarksPage, name)
 		}
 	}
 }
