@@ -21,6 +21,10 @@ var (
 
 // CheckpointTableSQL creates the table in which read models keep their checkpoints. Let a migration run it. A read
 // model never does, because it would take a dropped table for a new database, and apply all events again.
+//
+// If the table was dropped, create it and insert the name and the position of each model in the same transaction. Each
+// running instance logs its last position in the error NOCHECKPOINT, so take the furthest one. A model without a
+// position needs a rebuild.
 const CheckpointTableSQL = "CREATE TABLE IF NOT EXISTS sierradb_checkpoints " +
 	"(name VARCHAR(64) PRIMARY KEY, position TEXT NOT NULL)"
 

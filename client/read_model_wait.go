@@ -39,6 +39,9 @@ var errDatabaseLate = errors.New("its database has not answered in time")
 // Concurrent calls share their reads of the buckets. Unless ctx has a deadline, Wait returns [ErrBehind] when the read
 // model has made no progress for 10 s. It returns [ErrIncompleteHistory] if events that the model lacks are trimmed.
 //
+// A process that does not run the model learns of the model's failure from SierraDB, if it logs in as the same user,
+// and waits for at least half a second.
+//
 // Wait and the runner each need a connection to the database. So if requests wait inside their own transactions, give
 // the read model a small pool of its own.
 //

@@ -28,7 +28,7 @@ func TestConventions_GuidesQuoteTheExamples(t *testing.T) {
 		{"docs/guides/aggregates.md", "ts", 3, []string{"clients/typescript/examples/*.ts"}},
 		{"docs/guides/once.md", "ts", 2, []string{"clients/typescript/examples/*.ts"}},
 		{"docs/guides/recipes.md", "ts", 3, []string{"clients/typescript/examples/*.ts"}},
-		{"docs/guides/read-models.md", "python", 3, []string{"examples/python/courses/*.py", "clients/python/*/orders.py"}},
+		{"docs/guides/read-models.md", "python", 2, []string{"examples/python/courses/*.py", "clients/python/*/orders.py"}},
 		{"docs/guides/design.md", "python", 1, []string{"clients/python/examples/addresses.py"}},
 		{"docs/guides/changes.md", "python", 8, []string{"clients/python/examples/changes.py"}},
 	} {

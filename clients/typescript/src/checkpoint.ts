@@ -8,7 +8,13 @@ import { WriteCheck } from './write-check.js';
 
 const plainTable = 'sierradb_checkpoints';
 
-/** The statement that creates the table of checkpoints, for migrations and tests. No read model runs it. */
+/**
+ * The statement that creates the table of checkpoints, for migrations and tests. No read model runs it.
+ *
+ * If the table was dropped, create it and insert the name and the position of each model in the same transaction. Each
+ * running instance logs its last position in the error NOCHECKPOINT, so take the furthest one. A model without a
+ * position needs a rebuild.
+ */
 export const CHECKPOINT_TABLE_SQL =
   `CREATE TABLE IF NOT EXISTS ${plainTable} (name VARCHAR(64) PRIMARY KEY, position TEXT NOT NULL)`;
 

@@ -75,6 +75,8 @@ export class ReadModel {
   /**
    * Returns once the tables have each selected event that was acknowledged before this call, whichever process applies it.
    * After `timeout`, it throws BEHIND with the first missing event, and the model's failure.
+   * A process that does not run the model learns of the model's failure from SierraDB, if it logs in as the same user,
+   * and waits for at least half a second.
    *
    * Inside an SQL transaction, use the isolation level READ COMMITTED. At a higher level, the transaction may keep
    * seeing the tables as they were before the wait.

@@ -19,7 +19,11 @@ from ._write_check import WriteCheck
 
 _TABLE = "sierradb_checkpoints"
 CHECKPOINT_TABLE_SQL = f"CREATE TABLE IF NOT EXISTS {_TABLE} (name VARCHAR(64) PRIMARY KEY, position TEXT NOT NULL)"
-"""The statement that creates the table of checkpoints, for a migration or a test."""
+"""The statement that creates the table of checkpoints, for a migration or a test.
+
+If the table was dropped, create it and insert the name and the position of each model in the same transaction. Each
+running instance logs its last position in the error NOCHECKPOINT, so take the furthest one. A model without a position
+needs a rebuild."""
 _LOST_MAX = 32  # dead connections of a pool that a wait gets past
 _SCHEMA = f"SELECT relnamespace::regnamespace::text FROM pg_class WHERE oid = to_regclass('{_TABLE}')"
 _APPLYING = "applying "  # before the old position while the handler runs, so that a handler's commit shows

@@ -105,6 +105,9 @@ class ReadModel(_Instance):
         applies it. After `timeout`, it raises BEHIND with the first missing event, and the model's failure. With a
         `stream` that exists, it waits only for the events of that stream's partition, and asks only one bucket.
 
+        A process that does not run the model learns of the model's failure from SierraDB, if it logs in as the same
+        user, and waits for at least half a second.
+
         Inside an SQL transaction, use the isolation level READ COMMITTED. At a higher level, the transaction may keep
         seeing the tables as they were before the wait. The call may exceed its timeout by 0.25 seconds for a last look
         at the checkpoint, or by 1 second if the timeout is 0. A blocking SQL driver may add its own timeouts."""

@@ -30,7 +30,13 @@ public final class ReadModel implements AutoCloseable {
     /** The code with which {@link #catchUp} fails if the table of checkpoints is missing, or was dropped meanwhile. */
     public static final String NOCHECKPOINT = "NOCHECKPOINT";
 
-    /** The statement with which a migration creates the table of checkpoints, which all read models share. */
+    /**
+     * The statement with which a migration creates the table of checkpoints, which all read models share.
+     *
+     * <p>If the table was dropped, create it and insert the name and the position of each model in the same
+     * transaction. Each running instance logs its last position in the error NOCHECKPOINT, so take the furthest one. A
+     * model without a position needs a rebuild.
+     */
     public static final String CHECKPOINT_TABLE_SQL =
             "CREATE TABLE IF NOT EXISTS sierradb_checkpoints (name VARCHAR(64) PRIMARY KEY, position TEXT NOT NULL)";
 
@@ -99,6 +105,9 @@ public final class ReadModel implements AutoCloseable {
      * Returns once the tables have each selected event that was acknowledged before this call, whichever process
      * applies it. Both this call and the model need connections, so if the caller holds one, as in a transaction, give
      * the model a pool of its own.
+     *
+     * <p>A process that does not run the model learns of the model's failure from SierraDB, if it logs in as the same
+     * user, and waits for at least half a second.
      *
      * <p>Inside an SQL transaction, use the isolation level READ COMMITTED. At a higher level, the transaction may keep
      * seeing the tables as they were before the wait. The call may exceed its timeout by 0.25 seconds for a last look
