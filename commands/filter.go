@@ -66,7 +66,7 @@ const noteTime = "FROM TIME starts at the first event that was stored at or afte
 	"since 1970. It refuses a number of ten digits, which is probably in seconds. " +
 	"If there is no such event yet, it is the same as LATEST. It goes by the event's [commit " +
 	"time](../guides/deletion-and-retention.md#commit-times), and not by its timestamp. Events without a commit time, " +
-	"such as those that were [imported into an empty store](../guides/import-export.md#reading-from-a-time), go by " +
+	"such as those that were [imported into an empty store](../guides/import-export.md#file-format), go by " +
 	"their timestamps, unless their bucket has an earlier commit time than the given time. If the timestamps don't " +
 	"ascend, the read may miss some of these events."
 

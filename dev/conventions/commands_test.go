@@ -22,12 +22,11 @@ const e2e = "cmd/sierradb/e2e/"
 
 // runners has the runners of each page in docs that has shell blocks.
 var runners = map[string][]runner{
-	"guides/changes.md":   {runBy("clients/python/tests/test_changes.py", "import", "restore")},
 	"guides/embedding.md": {runBy(".ci/install", "go mod init")},
 	"guides/import-export.md": {
 		runBy(e2e+"clients/guides_test.go", "> events.jsonl", "sierradb import", "gaps", "> rest.jsonl",
 			"deleted.ids", "new:9090 rest.jsonl"),
-		runBy(e2e+"clients/guides_linux_test.go", "psql"),
+		runBy("clients/python/tests/test_changes.py", "renamed.jsonl"),
 		runBy(e2e+"clients/analysts_test.go", "## Events for analysts"),
 	},
 	"guides/recipes.md":         {runBy(e2e + "server/manual_test.go")},

@@ -30,7 +30,8 @@ func TestConventions_GuidesQuoteTheExamples(t *testing.T) {
 		{"docs/guides/recipes.md", "ts", 3, []string{"clients/typescript/examples/*.ts"}},
 		{"docs/guides/read-models.md", "python", 2, []string{"examples/python/courses/*.py", "clients/python/*/orders.py"}},
 		{"docs/guides/design.md", "python", 1, []string{"clients/python/examples/addresses.py"}},
-		{"docs/guides/changes.md", "python", 8, []string{"clients/python/examples/changes.py"}},
+		{"docs/guides/changes.md", "python", 5, []string{"clients/python/examples/changes.py"}},
+		{"clients/python/examples/backfills.md", "python", 3, []string{"clients/python/examples/changes.py"}},
 	} {
 		var examples strings.Builder
 		for _, pattern := range guide.sources {

@@ -1,4 +1,7 @@
-"""The code of docs/guides/changes.md, for the bookings of a hotel. tests/test_changes.py runs it beside writers."""
+"""The code of docs/guides/changes.md and of backfills.md, for the bookings of a hotel.
+
+tests/test_changes.py runs it beside writers.
+"""
 
 from dataclasses import dataclass
 from functools import reduce
@@ -135,7 +138,7 @@ def replace_event(db: SierraDB, wrong: Event, right: New) -> None:
             raise
 
 
-# A rule across streams with a common hash tag
+# A rule across streams with a common key in braces
 
 
 @dataclass
@@ -195,7 +198,7 @@ def backfill(db: SierraDB) -> None:
         pass
 
 
-# The same rule without a common hash tag
+# The same rule without a common key in braces
 
 
 @dataclass

@@ -67,7 +67,7 @@ def writing(step):
 
 
 def run_block(word, folder, **variables):
-    blocks = re.findall(r"(?s)```sh\n(.*?)```", (ROOT / "docs/guides/changes.md").read_text())
+    blocks = re.findall(r"(?s)```sh\n(.*?)```", (ROOT / "docs/guides/import-export.md").read_text())
     [script] = [block for block in blocks if word in block]
     program = f'sierradb() {{ command "{BINARY}" "$@"; }}\n'
     subprocess.run(["bash", "-ec", program + script], cwd=folder, env=os.environ | variables, check=True)
@@ -256,9 +256,9 @@ def test_a_category_is_renamed(store, server, tmp_path):
         addresses = {"OLD": f"127.0.0.1:{server.port}", "NEW": f"127.0.0.1:{target.port}"}
         with writing(reprice) as steps:
             steps(20)
-            run_block("import", tmp_path, **addresses)
+            run_block("renamed.jsonl", tmp_path, **addresses)
             steps()
-        run_block("import", tmp_path, **addresses)
+        run_block("renamed.jsonl", tmp_path, **addresses)
         with SierraDB(addresses["NEW"]) as renamed:
             assert content(renamed, "reservation-") == content(store, "booking-")
             assert content(renamed, "guest-") == content(store, "guest-")
@@ -273,7 +273,7 @@ def test_a_copy_has_the_personal_data_and_the_groups(store, server, tmp_path):
     store.create_group("mails", start=START, prefix="guest-")
     with writing(lambda: store.append("booking-1", "Noted")):
         tool("backup", "--dir", server.dir, tmp_path / "backup")
-        run_block("restore", tmp_path, BACKUP=str(tmp_path / "backup"))
+        tool("restore", tmp_path / "backup", tmp_path / "laptop")
     store.forget("guest-1")
     laptop = Server(tmp_path / "laptop")
     try:

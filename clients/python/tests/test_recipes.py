@@ -1,7 +1,6 @@
-"""The scripts of docs/guides/import-export.md that read other stores."""
+"""The scripts in examples/import that read other stores."""
 
 import json
-import re
 import sys
 from datetime import UTC, datetime
 from pathlib import Path
@@ -14,12 +13,7 @@ import pytest
 from servers import Server, tool
 from sierradb import New, SierraDB
 
-PAGE = (Path(__file__).parents[3] / "docs" / "guides" / "import-export.md").read_text()
-
-
-def recipe(using: str) -> str:
-    (script,) = (s for s in re.findall(r"```python\n(.*?)```", PAGE, re.DOTALL) if using in s)
-    return str(script)
+SCRIPTS = Path(__file__).parents[3] / "examples" / "import"
 
 
 def test_original(server: Server, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -27,7 +21,8 @@ def test_original(server: Server, tmp_path: Path, capsys: pytest.CaptureFixture[
     with SierraDB(server.url) as old:
         old.append_all([New("order-{9}", "Placed", b"\xff", metadata=n) for n in range(1001)])
         old.append("user-1", "Made", {"name": "Zoë"})
-        exec(recipe("EPSCAN").replace("port=9090", f"host='127.0.0.1', port={server.port}"), {})
+        script = (SCRIPTS / "from_original.py").read_text()
+        exec(script.replace("port=9090", f"host='127.0.0.1', port={server.port}"), {})
         (file := tmp_path / "events.jsonl").write_text(capsys.readouterr().out)
         target = Server(tmp_path / "target")
         try:
@@ -65,6 +60,6 @@ def test_kurrentdb_leaves_out_deleted(monkeypatch: pytest.MonkeyPatch, capsys: p
     errors = SimpleNamespace(NotFoundError=NotFoundError, StreamIsDeletedError=StreamIsDeletedError)
     monkeypatch.setitem(sys.modules, "kurrentdbclient", SimpleNamespace(KurrentDBClient=lambda url: store))
     monkeypatch.setitem(sys.modules, "kurrentdbclient.exceptions", errors)
-    exec(recipe("kurrentdbclient"), {})
+    exec((SCRIPTS / "from_kurrentdb.py").read_text(), {})
     lines = map(json.loads, capsys.readouterr().out.splitlines())
     assert [(e["stream"], e["name"]) for e in lines] == [("whole", "E0"), ("whole", "E1"), ("truncated", "E1")]

@@ -9,7 +9,7 @@ import (
 	"sierradb/internal/testkit/slowtest"
 )
 
-// TestImportGuide_Postgres runs the page's query on the table of message-db, and imports the result.
+// TestImportGuide_Postgres runs the query of examples/import on the table of message-db, and imports the result.
 func TestImportGuide_Postgres(t *testing.T) {
 	slowtest.Skip(t)
 	pg, s, sh := startPostgres(t), e2e.Start(t, ""), e2e.StartShell(t)
@@ -22,7 +22,7 @@ CREATE TABLE message_store.messages (global_position serial, stream_name text, t
 INSERT INTO message_store.messages (stream_name, type, data) VALUES ('order-1', 'Placed', '{"path": "a\\b"}');
 SQL
 `)
-	sh.Follow(t, e2e.StepWith(t, e2e.ReadSteps(t, e2e.ReadPage(t, guidesFolder+"import-export.md")), "psql"))
+	sh.Follow(t, e2e.StepWith(t, e2e.ReadSteps(t, e2e.ReadPage(t, "../../../../examples/import/README.md")), "psql"))
 	sh.Run(t, "sierradb import --address "+s.Addr+" events.jsonl\n")
 	events, _ := e2e.Dial(t, s.Addr).Must(t, "ESCAN", "order-1", "-", "+").Get("events")
 	if len(events.Elems) != 1 {

@@ -20,7 +20,7 @@ import (
 	"sierradb/core/route"
 )
 
-// eventLine is an event as import reads it and export writes it: see docs/guides/import-export.md.
+// eventLine is an event as import reads it and export writes it: see the help of import.
 type eventLine struct {
 	Stream         string          `json:"stream"`
 	Name           string          `json:"name"`
