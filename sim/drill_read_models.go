@@ -11,7 +11,7 @@ import (
 	"sierradb/sim/internal/world"
 )
 
-// Read models on nodes that lack some buckets rely on polls and on kept cursors (decision 0291). The usual checks of a
+// Read models on nodes that lack some buckets rely on polls and on kept cursors (decision 0263). The usual checks of a
 // page judge the order and the freshness of what they get. This file makes the situations in which those could fail.
 
 const readModelsDrill = "read-models"

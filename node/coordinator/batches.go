@@ -16,7 +16,7 @@ import (
 	"sierradb/node/wire"
 )
 
-// All tables of a bucket store their progress in one stream of batches (decision 0245). A batch has
+// All tables of a bucket store their progress in one stream of batches (decision 0134). A batch has
 // the progress of the groups that have changed. It also repeats the progress of groups that have long been idle, so
 // that old batches can be trimmed.
 

@@ -7,7 +7,7 @@ import (
 	"sierradb/internal/base/progress"
 )
 
-// What a replica knows of the batches in which coordinators store the progress of consumer groups (decision 0245).
+// What a replica knows of the batches in which coordinators store the progress of consumer groups (decision 0134).
 
 // SurveyProgress fills in what a coordinator needs to know for its batches, and for the state of a group.
 func (r *Replica) SurveyProgress(s *Survey) {

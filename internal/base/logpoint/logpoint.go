@@ -1,5 +1,5 @@
 // Package logpoint names committed entries, so that a node can compare what other nodes say of a bucket's log without
-// having a replica of it (decision 0291).
+// having a replica of it (decision 0263).
 package logpoint
 
 // Point is a committed entry in the log of one leader. An index alone would not do: after ECLUSTER RECOVER, two

@@ -11,7 +11,7 @@ import (
 )
 
 // A node also polls the buckets for which it has no row. The map only says whom to ask. The term and the voters come
-// from the row of the leader, so an outdated map can only make a poll fail (decision 0291).
+// from the row of the leader, so an outdated map can only make a poll fail (decision 0263).
 
 // remotePoll is the state of such a poll.
 type remotePoll struct {

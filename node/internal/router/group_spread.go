@@ -9,7 +9,11 @@ import (
 )
 
 // How the reads of a consumer reach all buckets soon, although one round may have room or time for only a few. The
-// rounds begin at distant buckets, and a slow round asks its last buckets in parallel (decision 0134).
+// rounds begin at distant buckets, and a slow round asks its last buckets in parallel.
+//
+// The buckets that are asked in parallel share what is left of the reply's limits. Events that arrive after the reply
+// go back to their coordinator, and a silent bucket is not asked in parallel again until it answers. Each event of a
+// crashed worker needs a reply of its own, so while a bucket redelivers such events, the next reads ask it first.
 
 const (
 	// parallelMax is how many buckets a round asks in parallel.

@@ -12,7 +12,7 @@ import (
 // How a consumer waits for events. Each bucket gets a watch, which its coordinator answers when it has events, and
 // after coordinator.WatchMax at the latest. In a store with many buckets, the watches outlast their read, and the
 // consumer's next read leaves out the buckets whose watches are still open. It also watches the buckets that
-// had nothing last time, since asking them one after the other would take a round trip each (decision 0134).
+// had nothing last time, since asking them one after the other would take a round trip each.
 
 const (
 	// keepingBuckets is the number of buckets from which watches outlast a read. With fewer, new watches cost less than

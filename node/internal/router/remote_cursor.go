@@ -8,7 +8,7 @@ import (
 
 // A session can't look at the feed of another node. Instead, each answer of that node says up to which entry it had
 // applied the log, and the checker polls the read indexes of all buckets together. A bucket whose last answer covers
-// its read index has not changed, and is sent nothing (decision 0291).
+// its read index has not changed, and is sent nothing (decision 0263).
 
 // remoteCursor is what a cursor knows of a bucket whose last answer came from another node.
 type remoteCursor struct {
