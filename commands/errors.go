@@ -102,8 +102,8 @@ var Codes = []CodeInfo{
 	{Timeout, Unknown, "The append did not complete in time.", []error{event.ErrTimeout}},
 	{ReadErr, NotDone, "Stored data is corrupt or unreadable, or the requested data may lie in a corrupt range.",
 		[]error{event.ErrCorrupt, vfs.ErrIO}},
-	{DBOpFailed, Unknown, "The store failed in a way that has no specific code. Or [a module has " +
-		"failed](modules.md#when-a-module-fails) after a write.", nil},
+	{DBOpFailed, Unknown, "The store failed in a way that has no specific code. Or [a " +
+		"module](../guides/write-a-command.md) has failed after a write.", nil},
 	{NotFound, NotDone, "What the command names does not exist.", []error{event.ErrNoGroup}},
 	{NoProto, NotDone, "HELLO asks for a protocol version that the node doesn't support.", nil},
 	{WrongPass, NotDone, "There is no such user, or the password is wrong.", nil},

@@ -25,9 +25,9 @@ type Steps struct {
 	read        keysRead
 }
 
-// Append appends a transaction, and returns what its events were assigned. Without a Key, the transaction gets the
-// default partition key of its streams. The command then fails with [InvalidArg] if they don't share one, or if it has
-// read one of them under another key.
+// Append appends a transaction, and returns the id, version and timestamp of each event. Without a Key, the
+// transaction gets the default partition key of its streams. The command then fails with [InvalidArg] if they don't
+// share one, or if it has read one of them under another key.
 func (s *Steps) Append(t event.Transaction) ([]event.Assigned, error) {
 	s.state.Keyless = s.deriveKey(&t)
 	if s.read.strands(&t) {

@@ -1,13 +1,3 @@
-// Package commands is the API for modules, which are the commands of a node, and has the built-in ones, each in a file
-// of its own. The package sierradb/commands/session runs them for a connection.
-//
-// A command is a [Module]: a [Spec], from which COMMAND DOCS, docs/reference/commands.md and the
-// program's help are generated, and a [Command], which parses the arguments, runs and replies.
-// [Builtin] returns the commands of SierraDB, to which [Set.Add] can add others.
-// [Func] makes a module of one function, as docs/guides/write-a-command.md shows.
-//
-// The package does nothing in the background, reads no clock and does no I/O. Nothing in it is safe for
-// concurrent use, except a [Set] to which nothing is added any more.
 package commands
 
 import (

@@ -34,7 +34,7 @@ func (c *call) copyRequest() {
 	q.Filter = guard.CopyFilter(q.Filter) // a replica may read it after the query is done
 	q.Timeout = min(q.Timeout, waitMax)
 	q.Status = copyStatus(nil, q.Status)
-	if scansAsPage(&q) && q.To == 0 { // docs/reference/modules.md promises that such a scan reads to the end
+	if scansAsPage(&q) && q.To == 0 { // the package commands promises that such a scan reads to the end
 		q.To = event.NoVersion
 	}
 	if q.Pull != nil {

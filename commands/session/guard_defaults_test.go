@@ -172,7 +172,7 @@ func TestGuard_NamesInAnyOrder(t *testing.T) {
 	}
 }
 
-// TestGuard_DecideOnFilter follows "Filters, tags and conditions" in docs/reference/modules.md.
+// TestGuard_DecideOnFilter follows "Filters, tags and conditions" in the comment of the package commands.
 func TestGuard_DecideOnFilter(t *testing.T) {
 	n := newModuleNode(t, nil)
 	filter := event.Filter{

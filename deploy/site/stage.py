@@ -23,7 +23,7 @@ HERE = Path(__file__).parent
 MANUAL = "docs/README.md"
 INTERNALS = "docs/internals/README.md"
 PICTURES = {".png", ".svg"}
-GO_PACKAGES = ["client", "client/clienttest", "node/embedded"]
+GO_PACKAGES = ["client", "client/clienttest", "node/embedded", "commands", "core/event", "core/route"]
 # deploy/site/build writes these after the manual, over the pages that stand in for them.
 OTHER_REFERENCES = {"python": "Python", "typescript": "TypeScript", "java": "Java"}
 
