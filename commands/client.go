@@ -49,10 +49,11 @@ var Client = Module{
 				"since 1970. An event without a commit time lacks the field.",
 			"KEEP-SUBSCRIPTIONS ON makes the connection's later [subscriptions](#subscriptions) wait for as long as a bucket " +
 				"is unavailable. With OFF, the node ends them if the outage lasts.",
-			"ROUTED prepares the connection for [routed reads](../guides/clients.md#routing) of a client that appends " +
-				"through the node with the given index. ESVER, ESCAN, and EREAD from a version without BLOCK, then fail with " +
-				"TOONEW unless all later appends through that node will come after the events of the reply. The command " +
-				"returns the id of this node, and needs no login, so that a client can check the id before it sends a password.",
+			"ROUTED prepares the connection for [routed reads](../operating/cluster.md#spread-the-clients) of a client " +
+				"that appends through the node with the given index. ESVER, ESCAN, and EREAD from a version without BLOCK, " +
+				"then fail with TOONEW unless all later appends through that node will come after the events of the " +
+				"reply. The command returns the id of this node, and needs no login, so that a client can check the id " +
+				"before it sends a password.",
 			"REPORT tells all nodes why the [reader](../operating/monitoring.md#stuck-readers) with the user and the name " +
 				"of this connection fails, or with OK that it goes on. The read models of SierraDB's clients send it. STUCK " +
 				"names the event and the error, which must have no data of events, and is cut to 512 bytes. The other codes " +
