@@ -20,8 +20,14 @@ func runBy(file string, texts ...string) runner { return runner{file, texts} }
 
 const e2e = "cmd/sierradb/e2e/"
 
-// runners has the runners of each page in docs that has shell blocks.
+// runners has the runners of each page that has shell blocks, by its path from docs.
 var runners = map[string][]runner{
+	"../client/README.md":         {runBy(".ci/install", "require=sierradb@", "require=sierradb/client/clientotel")},
+	"../clients/java/README.md":   {runBy(".ci/install-java", "mvn -f clients", "install-file")},
+	"../clients/python/README.md": {runBy(".ci/install", "git+URL", "path/to/bin/release")},
+	"../clients/typescript/README.md": {
+		runBy(".ci/install", "npm install --prefix", "path/to/bin/release", "git subtree"),
+	},
 	"guides/embedding.md": {runBy(".ci/install", "go mod init")},
 	"guides/import-export.md": {
 		runBy(e2e+"clients/guides_test.go", "> events.jsonl", "sierradb import", "gaps", "> rest.jsonl",
@@ -32,7 +38,6 @@ var runners = map[string][]runner{
 	"guides/recipes.md":         {runBy(e2e + "server/manual_test.go")},
 	"guides/tags.md":            {runBy(e2e + "server/manual_test.go")},
 	"guides/tenants.md":         {runBy(e2e + "server/manual_test.go")},
-	"guides/testing.md":         {runBy(".ci/install", "go install")},
 	"guides/write-a-command.md": {runBy("examples/bank/page_test.go")},
 	"operating/archive.md": {
 		runBy(e2e + "server/recovery_pages_test.go"),
@@ -45,9 +50,7 @@ var runners = map[string][]runner{
 	"operating/cluster.md":  {runBy(e2e+"server/operating_test.go", "--node-index")},
 	"operating/failures.md": {runBy(e2e+"server/operating_test.go", "replace-node")},
 	"operating/install.md": {
-		runBy(".ci/install", "git clone", "shasum", "path/to/bin/release", "git subtree", "require=sierradb@",
-			"require=sierradb/client/clientotel", "RELEASE/server"),
-		runBy(".ci/install-java", "mvn -f clients", "install-file"),
+		runBy(".ci/install", "git clone", "shasum", "RELEASE/server"),
 		runBy(".ci/containers", "docker run", "docker compose"),
 	},
 	"operating/kubernetes.md": {
@@ -106,7 +109,9 @@ func commandFaults(name, page string, runners []runner) (faults []string) {
 func TestConventions_CommandsOfTheManualAreRun(t *testing.T) {
 	guides, _ := filepath.Glob("docs/guides/*.md") // both patterns are valid
 	operating, _ := filepath.Glob("docs/operating/*.md")
-	for _, file := range append(guides, operating...) {
+	readmes := []string{"docs/../client/README.md", "docs/../clients/java/README.md",
+		"docs/../clients/python/README.md", "docs/../clients/typescript/README.md"}
+	for _, file := range slices.Concat(guides, operating, readmes) {
 		name := strings.TrimPrefix(filepath.ToSlash(file), "docs/")
 		for _, fault := range commandFaults(name, readText(t, file), runners[name]) {
 			t.Error(fault)

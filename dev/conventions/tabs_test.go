@@ -65,8 +65,8 @@ func TestConventions_TabsQuoteTheExamples(t *testing.T) {
 		t.Errorf("found %d sections with tabs: this test does not see the guides", sections)
 	}
 	test := readText(t, "client/examples/guides/cart_test.go")
-	if _, quote, _ := strings.Cut(test, "\nfunc "); !strings.Contains(readText(t, "docs/guides/testing.md"), quote) {
-		t.Errorf("docs/guides/testing.md lacks the test\n%s", quote)
+	if _, quote, _ := strings.Cut(test, "\nfunc "); !strings.Contains(readText(t, "client/README.md"), quote) {
+		t.Errorf("client/README.md lacks the test\n%s", quote)
 	}
 }
 

@@ -1,4 +1,4 @@
-// The pool that an ORM gets. The recipes of docs/guides/frameworks.md test it with real ORMs and PostgreSQL.
+// The pool that an ORM gets. The recipes of README.md test it with real ORMs and PostgreSQL.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { postgres } from 'sierradb';
