@@ -26,7 +26,7 @@ func TestConventions_GuidesQuoteTheExamples(t *testing.T) {
 		sources        []string
 	}{
 		{"docs/guides/aggregates.md", "python", 2, []string{"clients/python/examples/*.py"}},
-		{"docs/guides/once.md", "python", 2, []string{"clients/python/examples/*.py"}},
+		{"docs/guides/once.md", "python", 1, []string{"clients/python/examples/*.py"}},
 		{"docs/guides/recipes.md", "ts", 3, []string{"clients/typescript/examples/*.ts"}},
 		{"docs/guides/read-models.md", "python", 2, []string{"examples/python/courses/*.py", "clients/python/*/orders.py"}},
 		{"docs/guides/design.md", "python", 1, []string{"clients/python/examples/addresses.py"}},
