@@ -8,9 +8,11 @@
 // where senders take turns. A session takes no command while its waiting appends have used up its [Credits], and TCP
 // then slows its client down. Each gateway goes by the answers that it sees, wherever the leader is.
 //
-// Appends that have left the gateway are never reordered, because a follower infers from their order which of its
-// forwarded appends the leader has refused. A node does not know its clients' deadlines, so the client libraries hold
-// back the calls that would time out anyway. docs/internals/memory.md has the rules as clients see them.
+// A light sender, which has few appends open and no further input, may exceed the limit by a small append. It would
+// otherwise wait twice for a busy leader: for the answer that makes room, and then for its own. Appends that have left
+// the gateway are never reordered, because a follower infers from their order which of its forwarded appends the leader
+// has refused. A node does not know its clients' deadlines, so the client libraries hold back the calls that would time
+// out anyway. docs/internals/memory.md has the rules as clients see them.
 //
 // # Rejected alternatives
 //

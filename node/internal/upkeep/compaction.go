@@ -24,7 +24,8 @@ const (
 	unpackingRetryMax = 50
 )
 
-// PackingFailed reports that a segment could not be compressed. It stays as it is, and is tried again.
+// PackingFailed reports that a segment could not be compressed. It stays as it is, and is tried again. That is no
+// failure of a compaction, because EDELETED and its alert must tell only whether deleted data has left the disk.
 type PackingFailed struct {
 	Bucket event.BucketID
 	Err    error
