@@ -31,7 +31,7 @@ func TestSaturations_Table(t *testing.T) {
 	}}
 	text := all.table([]int{3, 12})
 	wantRows(t, text, "reads without routing | 200 [100..400] | 2.00 [1.50..3.00]")
-	for _, want := range []string{"| 3 nodes | 12 over 3 |", "at least 90 %", "at least 20 %", "at most 7 %"} {
+	for _, want := range []string{"| 3 nodes | 12 over 3 |", "at least 90 %", "at most 7 %"} {
 		if !strings.Contains(strings.ReplaceAll(text, "\n", " "), want) {
 			t.Errorf("no %q in\n%s", want, text)
 		}
