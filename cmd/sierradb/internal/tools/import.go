@@ -33,9 +33,32 @@ Examples:
     sierradb export -a old:9090 | sierradb import -a db1:9090 -
 `,
 	notes: `
-Each line is a JSON object with the fields stream, name and id (a UUID). The
-optional fields are time, data or data_base64, metadata or metadata_base64,
-tags, due, key and transaction. All imported transactions get new ids.
+Each line is a JSON object. The file is in UTF-8, or in UTF-16 with a byte order
+mark. The fields stream, name and id are required:
+  - id is a UUID, by which a repeated import recognizes the stored events.
+  - time is the timestamp, which is stored in whole milliseconds. Write it in
+    RFC 3339, as 14 digits such as 20260301143000, or as milliseconds since
+    1970. Without a zone, it is in UTC. The default is the node's present time.
+  - data and metadata are stored as they are written, except that a JSON string
+    loses its quotes, and null means empty. Give binary content as data_base64
+    or metadata_base64.
+  - tags is an array of strings.
+  - due is the due time, which needs a zone unless it is in milliseconds.
+  - key is the partition key, a UUID. The default comes from the stream's id.
+  - transaction is any value. Consecutive lines with the same value are appended
+    as one transaction, which gets a new id. Their streams must have the same
+    key in braces, or the lines the same key.
+
+The events of each stream keep their order, but get new versions: from 0, or
+after the events that the stream already has.
+
+For a reader that starts at a time, the imported events go by their timestamps,
+so the lines must be in that order. import does not sort them, and export prints
+them in the order in which they were stored. If the store has other events that
+are newer than the first line, all imported events go by the time of the import
+instead. import needs the right to read all streams to find that out. They also
+go by that time in each bucket that has got another write, such as an event or a
+retention policy.
 
 import validates a whole file before it appends anything. From a pipe, it can
 only validate each line as it arrives. An error that only the server can find,
