@@ -122,7 +122,8 @@ function pathsOf(json: unknown): string[] {
 
 export function warnOfInexact(mistakes: Mistakes, part: string, revision: string): void {
   mistakes.warn(`${part} of "${revision}" does not come back from a snapshot as it is, so loads read all events, and fail if some are ` +
-    'deleted; correct the state or its codec as docs/guides/values.md shows. If no result depends on the change, give the aggregate ' +
+    'deleted; correct the state or its codec: store a Map or a Set as an unsorted array, and keep the text of an ' +
+    'object whose copy only its own equals accepts. If no result depends on the change, give the aggregate ' +
     'trustSnapshots: true, at the risk of wrong states without a warning');
 }
 

@@ -147,7 +147,8 @@ class Snapshots:
 def warn_of_inexact(commands: Commands, part: str, revision: str | None) -> None:
     commands.strictness.hint(
         f'{part} of "{revision}" does not come back from a snapshot as it is, so loads read all events, and '
-        "fail if some are deleted; correct the state as docs/guides/values.md shows. If no result depends on the "
+        "fail if some are deleted; correct the state: use plain dicts and lists, give times a fixed offset, hold no "
+        "object twice, and make a cache a cached_property, as help(Aggregate) explains. If no result depends on the "
         "change, give the aggregate trust_snapshots=True, at the risk of wrong states without a warning"
     )
 
