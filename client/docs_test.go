@@ -2,40 +2,31 @@ package client_test
 
 import (
 	"os"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"sierradb/internal/testkit/slowtest"
 )
 
-// TestDocs wants the Go code of README.md to stand in examples that are compiled and run.
+// TestDocs runs the first program of README.md as printed, but for the address.
 func TestDocs(t *testing.T) {
+	slowtest.Skip(t)
 	page, err := os.ReadFile("README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	var code strings.Builder
-	for _, name := range []string{"example_test.go", "read_model_test.go"} {
-		text, err := os.ReadFile(name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		code.Write(text)
+	_, program, _ := strings.Cut(string(page), "\n```go\n")
+	program, _, _ = strings.Cut(program, "```")
+	addr, stop := exampleNode()
+	defer stop()
+	file := filepath.Join(t.TempDir(), "main.go")
+	if err := os.WriteFile(file, []byte(strings.Replace(program, "localhost:9090", addr, 1)), 0o600); err != nil {
+		t.Fatal(err)
 	}
-	plain := func(text string) string {
-		lines := strings.Split(text, "\n")
-		for i := range lines {
-			lines[i] = strings.TrimSpace(lines[i])
-		}
-		return strings.Join(lines, "\n")
-	}
-	all := plain(code.String())
-	blocks := strings.Split(string(page), "\n```go\n")[1:]
-	if len(blocks) < 6 {
-		t.Fatalf("the page has %d pieces of code", len(blocks))
-	}
-	for _, block := range blocks {
-		block, _, closed := strings.Cut(block, "```")
-		if !closed || !strings.Contains(all, plain(block)) {
-			t.Errorf("no example holds\n%s", block)
-		}
+	got, err := exec.CommandContext(t.Context(), "go", "run", file).CombinedOutput()
+	if err != nil || string(got) != "seats taken: 1\n" {
+		t.Errorf("the program ends with %v, and prints\n%s", err, got)
 	}
 }

@@ -181,14 +181,14 @@ def test_cancel(server):
 
 
 def test_readme(server, tmp_path):
-    """The README's first program and its read model run as printed, but for the port, and do so again."""
+    """The README's first program runs as printed, but for the port, and does so again."""
     text = (pathlib.Path(__file__).parent.parent / "README.md").read_text("utf-8")
     code = "".join(block for block in re.findall(r"```python\n(.*?)```", text, re.S) if "localhost:9090" in block)
     program = [sys.executable, "-c", code.replace("localhost:9090", f"127.0.0.1:{server.port}")]
     for balance, version in (70, 1), (140, 3):
         out = subprocess.run(program, capture_output=True, text=True, timeout=60, cwd=tmp_path)
         assert out.returncode == 0, out.stderr
-        assert out.stdout.splitlines() == [f"Loaded(state={balance}, version={version})", f"({balance},)"]
+        assert out.stdout.splitlines() == [f"Loaded(state={balance}, version={version})"]
 
 
 def test_first_program(server):

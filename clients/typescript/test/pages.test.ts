@@ -1,13 +1,9 @@
 // Packed pages. clients/cases has what all clients share.
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
-import { promisify } from 'node:util';
 import { Aggregate, SierraDB, type Event, type Page } from 'sierradb';
 import { eventsOf } from '../src/page.js';
-import { folder, list, Server, wire } from './server.js';
+import { list, Server, wire } from './server.js';
 
 const key = '550e8400-e29b-41d4-a716-446655440000';
 const many = (count: number, name: string) => Array.from({ length: count }, () => ({ stream: 'a', name }));
@@ -152,18 +148,4 @@ test('the shorter heads of a server of 0.11 have no commit time', () => {
   const heads = Buffer.alloc(2 * 36).fill(1, 36, 37); // the sequence of the second event
   const events = eventsOf({ has_more: false, position: none, data: none, head_size: 36, heads, texts, tags: none });
   assert.deepEqual(events.map((e) => e.commitTime), [undefined, undefined]);
-});
-
-test('the README rebuilds a read model', async (t) => {
-  const { url, port } = await Server.start(t);
-  const [db, env] = [client(t, url), { ...process.env, MODEL: join(folder(), 'counts.db') }];
-  const node = async (...words: string[]) => (await promisify(execFile)(process.execPath, words, { env })).stdout;
-  const code = /## Read models.*?```js\n(.*?)```/s.exec(readFileSync('README.md', 'utf8'))![1]!
-    .replace("{ DatabaseSync } from 'node:sqlite'", "wasm from 'node-sqlite3-wasm'; const DatabaseSync = wasm.Database"); // for Node.js 20
-  for (const run of [1, 2]) {
-    await db.appendAll(Array.from({ length: 1000 }, () => ({ stream: 'cart-a', name: 'ItemAdded' })));
-    await db.append('cart-a', 'Emptied');
-    const printed = await node('--input-type=module', '-e', code.replace('localhost:9090', `127.0.0.1:${port}`));
-    assert.equal(printed, `cart-a ${1000 * run}\n`);
-  }
 });

@@ -20,7 +20,7 @@ import (
 	"sierradb/internal/testkit/servertest"
 )
 
-// A shop is an application of testdata/clients/frameworks, with the code that docs/guides/frameworks.md prints. Its
+// A shop is an application of testdata/clients/frameworks, with the code that a client's README prints. Its
 // request /STREAM adds a row to the table requests, pays a cent, waits for the read model, and returns the total.
 type shop struct {
 	*testing.T
@@ -46,7 +46,7 @@ func runModelFrameworks(t *testing.T, programs modelPrograms, pg *postgresServer
 	python := e2e.ClientTool(t, "PYTHON")
 	for _, framework := range []string{"SQLAlchemy", "Django"} {
 		t.Run(framework, func(t *testing.T) {
-			s := newShop(t, programs, pg, framework, "Where Python's runner runs")
+			s := newShop(t, programs, pg, framework, "Where the runner runs")
 			s.migrate(python)
 			gunicorn := []string{python, "-m", "gunicorn", "--preload", "--workers=2", "--threads=2", "shop.web",
 				"--bind"}
@@ -83,12 +83,17 @@ func newShop(t *testing.T, programs modelPrograms, pg *postgresServer, sections 
 	return s
 }
 
-// addCodeOf appends each piece of code in a section to the file that its first line names.
+// addCodeOf appends each piece of code in a section of a client's README to the file that its first line names.
 func (s *shop) addCodeOf(heading string) {
-	page, err := os.ReadFile("../../../../docs/guides/frameworks.md")
-	s.ok(err)
-	_, section, _ := strings.Cut(string(page), "\n## "+heading)
-	section, _, _ = strings.Cut(section, "\n## ")
+	var pages string
+	for _, folder := range []string{"client", "clients/java", "clients/python", "clients/typescript"} {
+		pages += e2e.ReadPage(s.T, "../../../../"+folder+"/README.md")
+	}
+	_, section, found := strings.Cut(pages, "\n### "+heading)
+	if !found {
+		s.Fatalf("no README has the section %q", heading)
+	}
+	section, _, _ = strings.Cut(section, "\n##")
 	for _, code := range regexp.MustCompile("(?s)```\\w+\n(?:#|//) (\\S+)(.*?)```").FindAllStringSubmatch(section, -1) {
 		file := filepath.Join(s.dir, code[1])
 		before, _ := os.ReadFile(file) // most files are new

@@ -11,7 +11,7 @@ import java.util.stream.Collectors;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Runs the code in the README. Its first block is a program, and the others continue it. */
+/** Runs the code in the README. Its first block is a program, and those that name no file continue it. */
 class ReadmeTest {
     private static final String AROUND = """
             var dataSource = new org.h2.jdbcx.JdbcDataSource();
@@ -22,7 +22,7 @@ class ReadmeTest {
             moves.close();
             var sum = dataSource.getConnection().createStatement().executeQuery("SELECT SUM(cents) FROM moves");
             sum.next();
-            System.out.println("rows: " + sum.getLong(1) + ", tested: " + tested);
+            System.out.println("rows: " + sum.getLong(1));
             """;
     // A new group delivers the same event again.
     private static final String WORK_TWICE = """
@@ -31,7 +31,7 @@ class ReadmeTest {
                 billing.workUntilEnd(bill);
                 worker.close();
                 System.out.println("delivery " + delivery + ": " + billing.state().parked() + " failed, "
-                        + db.read("invoices").map(e -> paid.read(e).cents()).toList());
+                        + db.read("invoices").map(e -> billed.read(e).cents()).toList());
                 billing.drop();
             }
             """;
@@ -41,15 +41,15 @@ class ReadmeTest {
         List<String> blocks = Pattern.compile("```java\n(.*?)```", Pattern.DOTALL)
                 .matcher(Files.readString(Path.of("README.md"))).results().map(m -> m.group(1)).toList();
         try (Servers server = new Servers(dir)) {
-            String snippets = AROUND.formatted(blocks.stream().skip(1)
+            String snippets = AROUND.formatted(blocks.stream().skip(1).filter(block -> !block.startsWith("// "))
                     .map(block -> block.contains("billing.work") ? WORK_TWICE.formatted(block) : block)
                     .collect(Collectors.joining("\n")));
             String program = blocks.get(0)
                     .replace("localhost:9090", server.address(0)).replace("args) {", "args) throws Exception {")
                     .replace(".state());\n", ".state());\n" + snippets);
             List<String> output = run(dir, program);
-            assertTrue(output.containsAll(List.of("balance: 100", "registered: true", "rows: 70, tested: 5",
-                    "delivery 1: 0 failed, [100, -30]", "delivery 2: 0 failed, [100, -30]")), output::toString);
+            assertTrue(output.containsAll(List.of("balance: 100", "rows: 100",
+                    "delivery 1: 0 failed, [100]", "delivery 2: 0 failed, [100]")), output::toString);
         }
     }
 
