@@ -63,10 +63,7 @@ var runners = map[string][]runner{
 	},
 	"operating/production.md": {runBy(e2e + "faults/production_linux_test.go")},
 	"operating/running.md":    {runBy(e2e + "server/monitoring_page_test.go")},
-	"operating/security.md": {
-		runBy(e2e+"server/login_tools_test.go", "cat > users", "status db1"),
-		runBy(e2e+"faults/production_linux_test.go", "## Change the authority"),
-	},
+	"operating/security.md":        {runBy(e2e+"server/login_tools_test.go", "cat > users", "status db1")},
 	"operating/troubleshooting.md": {runBy(e2e+"server/operating_test.go", "pprof")},
 	"operating/upgrading.md":       {runBy(e2e+"faults/production_linux_test.go", "ECLUSTER UPGRADE")},
 }

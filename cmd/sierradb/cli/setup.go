@@ -59,6 +59,38 @@ setup refuses three mistakes: a certificate that ca.crt does not trust, a line
 of archive.env that systemd and bash would read differently, and a host name
 that Java refuses for TLS, such as db_1. If the file or the name is unchanged
 since the last run of setup, it only warns.
+
+To change the certificate authority without a restart, take three steps in DIR:
+  1. Trust both authorities. Any host name will do for db1. Afterwards, give
+     ca.crt to all clients and to Prometheus.
+       sierradb setup ../new-ca db1 && cat ../new-ca/ca.crt >> ca.crt
+  2. Give each node a certificate of the new authority.
+       cp ../new-ca/ca.key ca.key && sierradb cluster push
+  3. Drop the old authority. Afterwards, give ca.crt to the clients again, and
+     delete ../new-ca.
+       cp ../new-ca/ca.crt ca.crt && sierradb cluster status --wait 1m
+
+To use the certificates of another authority, such as your company's:
+  1. Append its root certificate to ca.crt, and give that file to all clients
+     and to Prometheus.
+  2. Move ca.key out of DIR. From then on, 'sierradb cluster push' renews no
+     certificate, and only warns before one expires.
+  3. Replace NODE/node.crt and NODE/node.key of each node. Append any
+     intermediate certificates to node.crt.
+  4. Check each certificate. From 3.13 on, Python refuses some that the other
+     clients accept, such as one whose authority lacks the extension keyUsage.
+       openssl verify -x509_strict -CAfile ca.crt \
+         -untrusted db1/node.crt db1/node.crt
+  5. Run 'sierradb cluster push', which installs them without a restart.
+  6. Remove the old root certificate from ca.crt, and check with 'sierradb
+     cluster status --wait 1m'. Then give ca.crt to the clients again.
+
+To change the cluster's secret without downtime:
+  1. Rename cluster.secret to old.secret, and make a new secret with 'sierradb
+     password cluster.secret'.
+  2. Set cluster.old_secret_file = "/etc/sierradb/old.secret" in node.toml, and
+     run 'sierradb cluster push && sierradb cluster roll'.
+  3. Remove that setting, and run both commands again.
 `
 
 // setupCall is the command line of "sierradb setup".

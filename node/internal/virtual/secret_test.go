@@ -11,7 +11,7 @@ import (
 
 var oldSecret, newSecret = []byte("the old secret of the cluster"), []byte("the new secret of the cluster")
 
-// This follows "Change the cluster's secret" in docs/operating/security.md.
+// This follows the description of the setting cluster.old_secret_file.
 func TestSecret_ChangesNodeByNode(t *testing.T) {
 	eachSeed(t, func(r *run) {
 		c := newCluster(r, pick(r, 3, 4))

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -327,10 +328,17 @@ done`
 	awaitOutput(o.t, o.Shell, compare, func(differences string) bool { return differences == "" })
 }
 
+// authorityCommand matches the commands in the help of setup that change the certificate authority.
+var authorityCommand = regexp.MustCompile(`(?m)^.*new-ca.* && .*$`)
+
 func (o *operator) changeAuthority() {
 	o.do("cp ca.crt ../old.crt")
-	for _, step := range section(o.t, "security.md", "Change the authority") {
-		o.twice(step)
+	commands := authorityCommand.FindAllString(o.do("sierradb help setup"), -1)
+	if len(commands) != 3 {
+		o.t.Fatalf("the help of setup changes the authority with %q, expected three commands", commands)
+	}
+	for _, command := range commands {
+		o.twice(e2e.PageStep{Script: strings.TrimSpace(command) + "\n"})
 		o.awaitCertificates()
 		o.wantEvents(3)
 	}

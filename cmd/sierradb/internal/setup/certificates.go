@@ -156,7 +156,7 @@ func (r *run) readAuthority() (*authority, error) {
 			"trust it first", r.path(authorityKey), authorityCertificate)
 	}
 	if end := a.certificate.NotAfter; end.Sub(r.Now) < nodeLife {
-		r.warnf("the authority ends on %s, and all certificates with it: docs/operating/security.md says how to change it",
+		r.warnf("the authority ends on %s, and all certificates with it: 'sierradb help setup' says how to change it",
 			end.Format(time.DateOnly))
 	}
 	return a, nil
@@ -267,7 +267,7 @@ func (r *run) renewCertificate(a *authority, host string, names []string) error 
 		template.IPAddresses = old.IPAddresses
 	}
 	if !template.NotAfter.After(r.Now) {
-		return fmt.Errorf("%s can't be issued, because the authority has ended: docs/operating/security.md says how to "+
+		return fmt.Errorf("%s can't be issued, because the authority has ended: 'sierradb help setup' says how to "+
 			"change it", r.path(name))
 	}
 	addNames(template, names)
