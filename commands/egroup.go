@@ -110,7 +110,14 @@ var EGroup = Module{
 			"MOVE gives up no event that still waits for its delay or its due time, not even with FROM LATEST. To give up " +
 				"the events that wait for a delay, first remove the delay with UPDATE while the group is paused.",
 			"MOVE with AGAIN gives up no job. The jobs from the target up to the last one that the group had handed out get " +
-				"the field `run`. A further move with the same name keeps that end, and one with another name replaces the run.",
+				"the field `run`. A further move with the same name keeps that end, and one with another name replaces the " +
+				"run. The unfinished jobs of the replaced run that lie before the new target then come without a run.",
+			"MOVE back past a parked event delivers the earlier events of its stream again. If one of these is parked too, " +
+				"it holds nothing back. If you discard the parked event before the group has passed it again, a new leader " +
+				"may still deliver it.",
+			"MOVE with FROM LATEST goes to the last event that is due by the present AFTER. So soon after you have raised " +
+				"AFTER, later events that the group has finished come again, with the same idempotency keys. DRYRUN counts " +
+				"them.",
 			"MOVE makes all receipts of workers void, but does not stop their handlers: pause the group first to avoid an " +
 				"overlap. Each MOVE moves the group anew, so after the error TIMEOUT, see with DRYRUN whether it has moved.",
 			"PAUSE [stops the deliveries](../operating/consumer-groups.md#pause-a-group) of a group, until RESUME or until " +

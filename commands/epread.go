@@ -42,6 +42,9 @@ var EPRead = Module{
 				"already got, as in a restore. With RESUME, the read [continues after the last surviving " +
 				"event](../operating/troubleshooting.md#wrongpos) instead. The reply's field `lost` then says which of the " +
 				"reader's events are gone, and is empty if none are. A page that reports a loss returns at once, even with BLOCK.",
+			"For example, `partition_id` 5 and `sequence` 90 in `lost` mean that the events 90, 91 and so on of partition 5 " +
+				"are gone. Undo their effects, and then apply the events of the reply. A subscriber sends this read with " +
+				"COUNT 0, and then subscribes again from the position in the reply.",
 			"The node merges the events of all selected buckets into [one order](../guarantees.md#order). So the read waits " +
 				"while one of these buckets is unavailable, and fails if that lasts. At a corrupt event, the read fails with " +
 				"READERR, whose text has a position from which you can read on without that event.",

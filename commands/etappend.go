@@ -73,7 +73,7 @@ var ETAppend = Module{
 		Examples: []string{
 			`ETAPPEND {school} {school}log CourseDefined TAG course:1 PAYLOAD '{"seats":20}'`,
 			`ETAPPEND UNLESS PREFIX {app} TAG mail:ann@example.com {app} {app}users Registered TAG mail:ann@example.com`,
-			`ETAPPEND UNLESS PREFIX {school} TAG course:1 OR EVENTS Joined TAG student:7 FROM 1 {school} {school}log Joined TAG course:1 TAG student:7`,
+			`ETAPPEND UNLESS PREFIX {school} TAG course:1 OR TAG student:7 FROM 1 {school} {school}log Joined TAG course:1 TAG student:7`,
 			`ETAPPEND UNLESS UNCHECKED PREFIX {7} EVENTS Cancelled {7} {7}order Shipped`,
 		},
 		Errors:  inTableOrder([]Code{Syntax, InvalidArg, WrongPos, Matched}, appendErrors),

@@ -1,6 +1,18 @@
 // Package console serves the console: the web pages on which people look at streams, events, consumers and the
 // cluster. The console is an ordinary client of its node. Each HTTP request logs in with its own name and password, so
 // the console shows nothing that commands or the metrics would not show.
+//
+// The work of each page is limited, and a page says what it has left out. On a large store, these limits show:
+//   - The overview has 20 categories, and counts 100 streams in each. It reads every 2 seconds, or less often with many
+//     buckets, groups or partitions, and its reads count in its own chart of read events.
+//   - The latest events cover 1,024 partitions, and the consumers the worst 100 readers of each node.
+//   - For a user without read=*, a search and an event's transaction cover 64 of the user's prefixes.
+//   - The first search for the effects of an event reads 1,000 nearby events in each partition, because $causationId
+//     has no index. The effects are in order only within each page.
+//   - An event's page has 50 events of its transaction on each side, and its state in 50 groups.
+//   - JSON of more than 1 MiB is shown without indents, in parts of 16 KiB. A download must end within 5 minutes, and
+//     a node serves two at a time.
+//   - A list has the server's order only for its first 64 MiB of events.
 package console
 
 import (

@@ -48,6 +48,12 @@ deletion, retention policy and group of the old nodes, even those that were
 never acknowledged. FILE may lack some old nodes, as long as the nodes in it
 have a majority of each bucket's voting replicas.
 
+That check leaves out the progress of consumer groups, and the trims that the
+restored retention policies will repeat. With keep.paused they repeat nothing,
+so the command warns that a client's last trims may be missing. The check does
+not notice whether a deletion was undone, in the database or on the old nodes.
+After a change of bucket.count that is no split, it covers only the events.
+
 With --ends, the new cluster keeps the old replication factor. If you have set
 replication.factor to another value, the command uses that, and warns.
 

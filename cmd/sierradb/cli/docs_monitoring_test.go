@@ -22,6 +22,10 @@ in ~CLIENT LIST~ leave such a bucket out.
 
 Scrape as a user without rights to any stream, which gets all series. So do an admin and a user with ~read=*~. Any other
 user gets only the series of its own work and readers, and of the consumer groups that it may use or inspect.
+
+To see what Prometheus gets, run ~curl http://localhost:9090/metrics~. With users and TLS, use ~https://~, and add
+~-u monitor --cacert ca.crt~. redis_exporter works, too, but exports only the figures that SierraDB has in common with
+Redis. You can ignore its log message that the command ~LATENCY~ is unknown.
 `
 
 // metricTopics sorts the metrics into sections. The first pattern that matches the beginning of a name wins.

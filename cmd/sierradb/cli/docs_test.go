@@ -140,6 +140,15 @@ If root runs the server or a tool, the files that it creates belong to the owner
 
 A node of a cluster that starts without a users file waits up to 3 seconds, to learn whether the other nodes have users.
 
+Once a node has started, [^/readyz^](../operating/monitoring.md#probes) answers 503 only in these cases:
+
+- The node is shutting down.
+- No bucket at all has a leader, as far as it knows.
+- It has hung for five seconds, in a sync of its disk or in one of its buckets.
+- It was started without a users file, although other nodes have one.
+
+HAProxy's default check, ^OPTIONS /^, gets the same answer as ^/readyz^. Both probes also accept the method ^OPTIONS^.
+
 SIGTERM and SIGINT shut the server down gracefully. It accepts no more connections, answers the pending commands, gives
 clients 5 seconds to read their replies, and closes the directory. With an archive, it also waits up to 3 seconds to
 upload the last events. A second signal stops the server at once, which loses nothing that was acknowledged. The second

@@ -66,9 +66,14 @@ such as an id that is in use, stops the import at that line. Up to 5,000 later
 transactions, of other streams, may already be stored by then. The validation
 takes up to 100 MB of memory, and the import a few hundred bytes for each
 stream. Both also hold a few copies of the longest line, which may have 256 MiB.
+In a file of more than a million events, the validation can miss that two events
+have the same id.
 
 After an error or an interruption, run the same command again. It stores no
 event twice, and it also skips events that were imported and deleted since.
+If the first file was cut off within a transaction, the rest of that transaction
+is stored as one of its own. If a filtered export has only a part of a
+transaction that the store has whole, import skips that part.
 
 import refuses to append an event that a consumer group selects, because the
 workers would take it for a new job. If they are meant to, add --deliver.
@@ -80,7 +85,9 @@ Readers get the events in the order of the file:
     allowed to read all streams and to inspect all groups.
   - If a reader begins in the middle of a fast import, it may get an order before
     its customer. import then stores all events, names that reader, and exits
-    with 1. Rebuild that read model.
+    with 1. Rebuild that read model. import asks for the readers only between
+    batches of up to 5,000 transactions, so it misses one that connects briefly.
+    It also misses one that reads by version, and not from a position.
   - The order across streams can be lost if other clients append during a fast
     import, if the server refuses an append for a moment, or if the import is
     interrupted. import reports how many events were stored out of order, and
@@ -92,6 +99,10 @@ also refuses an export that lacks some events of a stream because they were
 deleted. That stream's aggregate would load a wrong state. To import such an
 export anyway, add --accept-gaps. import deletes nothing. For streams that were
 imported before, it reports the events that the store has and the file lacks.
+
+import does not check for deleted events if the export had --events, --tag,
+--since or --plain. It also accepts an export that lacks deleted events if the
+store still has them from an earlier import, and the store then keeps them.
 
 import refuses an export with --after until the store has all events of the
 earlier export, and shows none of those that the source has deleted since.

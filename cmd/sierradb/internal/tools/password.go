@@ -23,6 +23,14 @@ the hash of the password in it.
 
 Usage:
   sierradb password FILE
+
+Each line of the users file has a name, one or more hashes, and the rights that
+docs/operating/security.md lists. The file has these rules:
+  - Separate the rights with spaces. In write=prices,rate=100, the text rate=100
+    is a stream id, and the server logs a warning.
+  - Quote a stream id that contains a space, a comma or *, as in read="a, b".
+    For a prefix, put the * after the closing quote, as in read="a, b"*.
+  - A comment starts with # and a space.
 `,
 	args:   []string{"FILE"},
 	newRun: func(c *toolCall) toolRun { return &passwordCall{c} },

@@ -93,6 +93,9 @@ These rules hold for --undo-since, --until and --before alike:
   - Other trimmed events keep their content if a source has it, so that you can
     undo their trims later. To save that space, add --compact. The report counts
     the trimmed events whose content is gone.
+  - restore has no memory limit. It keeps all deletions and retention policies
+    since that moment, and the id of each stream that they trim. An undo also
+    keeps the stream ids and the distinct tags of the events that come back.
 
 If the source is an archive:
   - The new database ends at the archive's last point, which is the last moment
