@@ -46,7 +46,8 @@ lack events of the old cluster. So the command then needs --ends or
 --accept-loss. With --ends, it checks that the database has every event,
 deletion, retention policy and group of the old nodes, even those that were
 never acknowledged. FILE may lack some old nodes, as long as the nodes in it
-have a majority of each bucket's voting replicas.
+have a majority of each bucket's voting replicas. After an undo of a deletion,
+the check passes, but warns that trimmed events may be back.
 
 That check leaves out the progress of consumer groups, and the trims that the
 restored retention policies will repeat. With keep.paused they repeat nothing,

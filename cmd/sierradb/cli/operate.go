@@ -26,7 +26,7 @@ import (
 
 const clusterAbout = `Install, start, upgrade and restore the machines of a cluster. Run it in the
 directory that 'sierradb setup' has made. It logs in to the machines with ssh.
-docs/operating/production.md shows all procedures.
+docs/operating/cluster.md shows the procedures.
 
 Usage:
   sierradb cluster [-C DIR] VERB [flags]
@@ -70,7 +70,9 @@ Examples:
 
 const clusterNotes = `
 You can safely interrupt each verb, and repeat it from any current copy of the
-directory.
+directory. A verb asks before it stops the cluster, removes a node or deletes
+data. The command of 'on' continues after Ctrl-C. To end a tool such as prune,
+run: sierradb cluster on db1 systemctl stop 'sierradb-run-*'
 
 status exits with 0 if it is safe to go on, and with 3 for the faults that
 'sierradb status --help' lists. Without --wait and --alive, it also exits with 3
@@ -82,11 +84,26 @@ start, roll, retire and restore wait as 'sierradb status --wait' does, and say
 what they wait for. These verbs can succeed although buckets lack replicas
 because of full disks, so run status afterwards.
 
+roll prints for each node which release replaces which, and asks no question. A
+new release must first pass 'sierradb config --check' on every machine.
+
 restore also takes the flags of 'sierradb restore', such as --undo-since or
---set bucket.count=64. It keeps the replication factor. When it asks you to
-confirm, it names the machines that lack disk space. It compares the result with
-the old directories, to prove that no event is missing. After a lost site, or
-with --before or --until, that proof would fail, so add --no-proof.
+--set bucket.count=64. It keeps the replication factor. It has these steps:
+  - It checks the machines and the archive, while the cluster still serves. When
+    it asks you to confirm, it names the machines that lack disk space.
+  - It stops all nodes, and locks their old directories, so that no server
+    starts on them. The outage begins here.
+  - It restores the archive on the first machine of cluster.join, and compares
+    the result with the old directories, to prove that no event is missing.
+    After an undo, that proof covers no trims and retention policies. After a
+    lost site, or with --before or --until, it would fail, so add --no-proof.
+  - It starts all nodes, and the others copy their replicas from the first one.
+
+The first machine needs free space for all buckets. It also needs space for the
+trimmed events that the archive keeps, unless you split or give --compact. Each
+other machine needs 1.25 times the size of its replicas, and 1 GiB must stay
+free. With less, buckets may lack replicas until you enlarge the disks or run
+clean, which deletes only a directory that a finished restore has replaced.
 
 The user, the port and a jump host come from ~/.ssh/config. A user other than
 root needs sudo without a password. The variable SIERRA_SSH replaces ssh, as in

@@ -53,7 +53,7 @@ Each run derives these files from those above:
 
 If you edit one of the three files for monitoring, setup keeps your version, and
 writes any newer one beside it, with the suffix .new.
-docs/operating/production.md shows all procedures.
+docs/operating/production.md shows a first installation.
 
 setup refuses three mistakes: a certificate that ca.crt does not trust, a line
 of archive.env that systemd and bash would read differently, and a host name

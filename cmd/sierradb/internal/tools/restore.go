@@ -76,6 +76,14 @@ An undo (--undo-since) takes back the trims and retention policies from TIME on:
     narrower prefix is refused.
   - Read models and consumer groups that have passed the deleted events do not
     get them again.
+  - An EKEEP that has made a policy keep more events is not taken back.
+  - NEWDIR gets all trimmed events that the archive still has, so it may be much
+    larger than the old directory. If --check warns that the disk is too small,
+    add --compact, and check again. Only the old archive can then undo the other
+    trims.
+  - After an earlier restore, the target has several archives. Name the current
+    one by the full name that 'sierradb status' prints, and add each old one as
+    another --undo-from.
 
 Going back in time (--until or --before) discards all later events, trims and
 retention policies. With the backups of several nodes, choose a time before the
@@ -104,7 +112,10 @@ If the source is an archive:
     the latest state, it also takes the entries after the last point, although
     earlier events of other buckets may then be missing.
   - If the store has gone on in a later archive of the same target, restore asks
-    for --accept-loss, and then repeats the erasures of that archive.
+    for --accept-loss, and then repeats the erasures of that archive. It finds
+    only the archives that are not pruned, and that its keys may list. If the
+    store was split since, and the target lacks the end of the logs that were
+    split, restore takes all trims from before the split for erasures.
   - If the object store is down, restore keeps trying for two minutes. After any
     interruption, the same command resumes the restore. If you give it up,
     delete NEWDIR, which may hold deleted events.
@@ -112,12 +123,35 @@ If the source is an archive:
     them, to leave room for the index. --compact also leaves out the content of
     deleted events, so the new database can't undo those deletions.
 
+If the target has several archives, restore lists them, each with a label:
+  - replaced: a later archive exists, and no server has written to this one
+    since. That is normal after a restore. But if a drill or a server on an old
+    disk image began the later archive, this one has production's events. Move
+    the later one out of the target, and then restore. restore then repeats none
+    of its erasures, so never move an archive that production has written.
+  - undecided: the later archive began less than three minutes ago, so the
+    server of this one may only be idle. List them again after that time.
+  - incomplete: the archive has no point, so there is no moment to restore.
+  - fenced: a server began it after it was locked out of another archive, so it
+    probably belongs to a copy of the store.
+  - current: none of these applies.
+
 --set bucket.count=N keeps all events and their order, and makes all earlier
 trims final. N can be from 1 to the partition.count of the source. If N is a
 multiple of the old count, the buckets are split, and stored positions, consumer
 groups and backup.to go on working. With any other N, those three stop working,
 so restore asks for --accept-loss. The same holds for any N if the restore that
-changes the count has --undo-since, --until or --before.
+changes the count has --undo-since, --until or --before. In these cases, the
+store keeps its retention policies, and you must take three more steps:
+  - Rebuild the read models, because their stored positions are invalid.
+  - Create each consumer group again, with FROM LATEST, or it runs all its
+    finished jobs again. Its parked events are gone. A group with a delay needs
+    FROM TIME instead, because FROM LATEST skips the events that still wait. If
+    the delay is one hour and you stopped at 12:00, take a time before 11:00.
+    Before you stop, due_ms of EGROUP STATE has a value only if an event waits.
+  - Give backup.to a new prefix, and delete the old archive yourself. The new
+    store does not know the old archive, so it would report an erasure as done
+    while that archive still has the event.
 
 --check writes nothing, so you can run it while the server still serves. With
 --undo-since or --before, it reads all logs, and prints what the restore would

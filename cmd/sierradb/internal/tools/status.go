@@ -78,6 +78,29 @@ With --wait, the exit code is 3 until:
   - all moves have finished, except those that a line "waiting:" calls blocked;
   - demoted nodes have handed over the buckets that they led; and
   - all nodes have the same users.
+
+The line "archive:" has the age of an archive whose state is ok, which means
+that its last point can be restored. It names each other state:
+  - filling: the archive has no point yet.
+  - unknown: it has not been checked yet, as after a start, or the check fails.
+  - rival: a copy of this store is running, too, and both take appends. Stop the
+    wrong one. The state then ends within seven minutes.
+  - broken: the last point, or an object that it needs, is missing or
+    unreadable.
+
+A warning of the archive gets a note, and stops neither uploads nor a restore:
+  - locked: erased events stay, because the target refuses deletions. Allow
+    s3:DeleteObject, or wait for the retention lock to end.
+  - upkeep: background work on the archive fails. Remove the cause in the note.
+  - lost: objects have vanished, and the nodes have uploaded them again. Find
+    out what deletes them. If the target has versioning, save their old
+    versions, which you may need to undo a deletion.
+  - expiry: a lifecycle rule will delete objects, so remove that rule. The
+    warning then ends within three hours. Not every vendor announces such rules.
+  - versions: the target keeps old versions of objects, so deletions may take
+    longer. The note says what they wait for.
+  - side: a copy of this store has run. Rescue any events that you need from the
+    copy's archive, and then prune that archive.
 `,
 	exitCodes: `
 Exit codes: 0 if no fault above applies, 1 if no node can be asked or the login
