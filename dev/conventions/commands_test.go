@@ -42,13 +42,18 @@ var runners = map[string][]runner{
 	"operating/archive.md": {
 		runBy(e2e + "server/recovery_pages_test.go"),
 		runBy(e2e+"faults/archive_test.go", "aws s3api"),
+		runBy(e2e+"faults/production_linux_test.go", "current_archive"),
 	},
 	"operating/backup-and-restore.md": {
 		runBy(e2e + "server/recovery_pages_test.go"),
 		runBy(e2e+"server/operating_test.go", "/backup/db1"),
+		runBy(e2e+"faults/production_linux_test.go", "cluster restore", "cluster clean"),
+		runBy(e2e+"clients/split_linux_test.go", "stats --ends", "create-cluster"),
 	},
-	"operating/cluster.md":  {runBy(e2e+"server/operating_test.go", "--node-index")},
-	"operating/failures.md": {runBy(e2e+"server/operating_test.go", "replace-node")},
+	"operating/cluster.md": {
+		runBy(e2e+"server/operating_test.go", "--node-index", "replace-node"),
+		runBy(e2e+"faults/production_linux_test.go", "setup . db4", "retire db4", "retire 0", "cluster roll", "--users"),
+	},
 	"operating/install.md": {
 		runBy(".ci/install", "git clone", "shasum", "RELEASE/server"),
 		runBy(".ci/containers", "docker run", "docker compose"),
@@ -58,8 +63,8 @@ var runners = map[string][]runner{
 	},
 	"operating/monitoring.md": {runBy(e2e + "server/monitoring_page_test.go")},
 	"operating/more-buckets.md": {
-		runBy(e2e + "clients/split_linux_test.go"),
-		runBy(e2e+"testdata/procedures/for_servers.py", "$OLD"),
+		runBy(e2e+"faults/production_linux_test.go", "bucket.count=64"),
+		runBy(e2e+"testdata/procedures/for_servers.py", "bucket.count=32"),
 	},
 	"operating/production.md":      {runBy(e2e + "faults/production_linux_test.go")},
 	"operating/running.md":         {runBy(e2e + "server/monitoring_page_test.go")},

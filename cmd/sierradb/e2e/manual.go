@@ -60,6 +60,11 @@ func (s PageStep) Shows(output string) bool {
 	return Matches(strings.ReplaceAll(s.Shown, "...", "<any>"), output)
 }
 
+// NeedsSetup says whether a step runs in the directory that "sierradb setup" makes.
+func (s PageStep) NeedsSetup() bool {
+	return strings.Contains(s.Script, "sierradb cluster ") || strings.Contains(s.Script, "./admin.sh")
+}
+
 // WantIn wants each line that the page shows for a step somewhere in its output.
 func (s PageStep) WantIn(t *testing.T, output string) {
 	t.Helper()

@@ -16,8 +16,8 @@ import (
 var procedureTrials = flag.String("procedures", "selection",
 	`the trials of TestProcedures, such as "all planted" or "wrong_trim/forget+behind"`)
 
-// TestProcedures follows the procedures of docs/operating/procedures.md beside a running application, alone and in the
-// middle of each other. testdata/procedures has the program, which runs the blocks that the pages print.
+// TestProcedures follows the manual's procedures beside a running application, alone and in the middle of each other.
+// testdata/procedures has the program, which runs the blocks that the pages print, and the expected effects.
 func TestProcedures(t *testing.T) {
 	slowtest.Long(t)
 	python := e2e.ClientTool(t, "PYTHON")

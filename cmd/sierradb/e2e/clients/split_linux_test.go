@@ -42,26 +42,29 @@ func runSplitDrill(t *testing.T, programs modelPrograms, pg *postgresServer) {
 	e2e.NeedPrograms(t, "bash", "jq")
 	sh := e2e.StartShell(t)
 	do := func(script string) string { return sh.Run(t, ports.Replace(t, script)+"\n") }
-	// TestProcedures splits a single server.
-	page, _, _ := strings.Cut(e2e.ReadPage(t, e2e.OperatingFolder+"more-buckets.md"), "## Split a single server")
-	steps := e2e.ReadSteps(t, page)
-	if len(steps) != 3 {
-		t.Fatalf("the page has %d steps with commands, and the test knows 3", len(steps))
+	var steps []e2e.PageStep
+	for _, page := range []string{"backup-and-restore.md", "more-buckets.md", "archive.md"} {
+		steps = append(steps, e2e.ReadSteps(t, e2e.ReadPage(t, e2e.OperatingFolder+page))...)
 	}
 	do(splitRehearsal)
 	d.before()
 	do("OLD_ARCHIVE=$(archive); kill $(jobs -p); wait; sed -i s/=4$/=32/ node.toml")
-	steps[0].WantIn(t, sh.Run(t, steps[0].Script))
-	sh.Run(t, steps[1].Script)
+	const split = "restore --set bucket.count=32"
+	report := sh.Run(t, strings.Replace(e2e.StepWith(t, steps, "stats --ends").Script, "restore", split, 1))
+	e2e.StepWith(t, steps, split).WantIn(t, report) // the manual shows the report for a single server
+	sh.Run(t, e2e.StepWith(t, steps, "create-cluster").Script)
 	do("for node in 0 1 2 3 4 5; do serve new $node; done; settle 6; NEW_ARCHIVE=$(archive)")
 	if got := do(`db EREAD cart-1 FROM "$position" | jq -c '[.events[].event_name]'`); got != `["Ordered"]`+"\n" {
 		t.Errorf("the position from before the split leads to %s", got)
 	}
 	d.after()
-	steps[2].WantIn(t, sh.Run(t, steps[2].Script))
+	got := do("rm -r old-0 old-1 old-2\n" + e2e.StepWith(t, steps, "sierradb prune").Script)
+	if !strings.Contains(got, "nothing is deleted: with --yes, prune watches both archives") {
+		t.Errorf("prune prints\n%s", got)
+	}
 }
 
-// splitRehearsal starts the cluster that the page splits: three nodes with 4 buckets, and an archive in a directory.
+// splitRehearsal starts the cluster that the drill splits: three nodes with 4 buckets, and an archive in a directory.
 const splitRehearsal = `ports=(9090 9091 9092 9093 9094 9095)
 peers=(7100 7101 7102 7103 7104 7105)
 cat > node.toml <<END

@@ -140,6 +140,35 @@ func (o *operator) awaitPoint() {
 	})
 }
 
+// setupSteps returns the steps of the manual for a cluster from "sierradb setup": the setup itself, those that change
+// its machines, and those that use its archive. The test's order differs from that of the pages.
+func setupSteps(t *testing.T) (setUp e2e.PageStep, machines, archive []e2e.PageStep) {
+	var left []e2e.PageStep
+	pages := []string{"production.md", "cluster.md", "archive.md", "backup-and-restore.md", "more-buckets.md"}
+	for _, page := range pages {
+		for _, step := range e2e.ReadSteps(t, e2e.ReadPage(t, "../../../../docs/operating/"+page)) {
+			if page == "production.md" || step.NeedsSetup() {
+				left = append(left, step)
+			}
+		}
+	}
+	take := func(texts ...string) (steps []e2e.PageStep) {
+		for _, text := range texts {
+			step := e2e.StepWith(t, left, text)
+			steps = append(steps, step)
+			left = slices.DeleteFunc(left, func(s e2e.PageStep) bool { return s == step })
+		}
+		return steps
+	}
+	setUp = take("create-cluster")[0]
+	machines = take("cluster status", "PING", "--users", "cluster roll", "retire 0", "setup . db4", "retire db4")
+	archive = take("current_archive", "cluster restore", "cluster clean", "bucket.count=64")
+	if len(left) > 0 {
+		t.Fatalf("the test does not run\n%s", left[0].Script)
+	}
+	return setUp, machines, archive
+}
+
 // TestProductionPage runs each command of docs/operating/production.md twice, and those of other pages for that
 // cluster, on a network with only IPv6. Nothing in the pages is replaced. The procedures mostly wait, so two clusters
 // share them.
@@ -148,12 +177,10 @@ func TestProductionPage(t *testing.T) {
 	if os.Getenv(e2e.NamespacesVariable) == "" {
 		t.Parallel()
 	}
-	steps := e2e.ReadSteps(t, e2e.ReadPage(t, "../../../../docs/operating/production.md"))
-	setUp := steps[0]
+	setUp, machines, archive := setupSteps(t)
 	if strings.Count(setUp.Script, "\n") > 10 || strings.Contains(setUp.Script, "openssl") {
 		t.Errorf("the setup needs more than 10 lines, or openssl:\n%s", setUp.Script)
 	}
-	firstRestore := slices.Index(steps, e2e.StepWith(t, steps, "restore"))
 	f := func(name string, steps []e2e.PageStep, before, after func(*operator)) {
 		t.Run(name, func(t *testing.T) {
 			o := becomeOperator(t, 6)
@@ -174,7 +201,7 @@ func TestProductionPage(t *testing.T) {
 			}
 		})
 	}
-	f("machines", steps[1:firstRestore], func(o *operator) {
+	f("machines", machines, func(o *operator) {
 		o.do("prometheus --config.file prometheus.yaml --web.listen-address 127.0.0.1:9100 2> /dev/null &")
 		o.wantRefusals()
 	}, func(o *operator) {
@@ -182,7 +209,7 @@ func TestProductionPage(t *testing.T) {
 		o.rollMistakes()
 		o.archiveInDirectory()
 	})
-	f("archive", steps[firstRestore:], (*operator).wantGuards, func(o *operator) {
+	f("archive", archive, (*operator).wantGuards, func(o *operator) {
 		o.restoreBesideWriter()
 		o.interruptTool()
 		o.missRestore()

@@ -57,7 +57,7 @@ func (o *operator) missRestore() {
 	o.do("on db3 systemctl stop sierradb && sierradb setup . --set cluster.join=db1,db2")
 	o.do("sierradb cluster restore /var/lib/sierradb/5 && on db3 systemctl start sierradb")
 	o.wantFailure("sierradb setup . db3 && sierradb cluster push", "run 'sierradb cluster push db3'")
-	o.do(commandsWith(o.t, "production.md", "push db3"))
+	o.do(commandsWith(o.t, "backup-and-restore.md", "push db3"))
 	o.do("sierradb cluster clean /var/lib/sierradb/4 && each test ! -e /var/lib/sierradb/4")
 	o.wantEvents(3)
 }

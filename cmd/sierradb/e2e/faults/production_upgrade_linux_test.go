@@ -36,7 +36,7 @@ func TestProductionUpgrade(t *testing.T) {
 	}
 	o.want("(. ./ssh.sh && push)", "db3: unchanged\n") // setup no longer writes this script, but operators have it
 	o.do("sha256sum --check --quiet ../sums")
-	o.do(section(t, "production.md", "Split")[0].Script)
+	o.do(section(t, "more-buckets.md", "Split a cluster")[0].Script)
 	o.wantEvents(3)
 }
 
@@ -52,7 +52,7 @@ func (o *operator) wantPushed() {
 func (o *operator) rollTo(program string) {
 	o.t.Helper()
 	o.do("cp " + program + " ~/release/sierradb")
-	o.do(e2e.StepWith(o.t, section(o.t, "production.md", "Upgrade, roll back, or change settings"), "roll").Script)
+	o.do(e2e.StepWith(o.t, section(o.t, "cluster.md", "Rolling restart"), "roll").Script)
 	o.want("push", "db1: unchanged\ndb2: unchanged\ndb3: unchanged\n")
 	o.do("on db3 cmp - /usr/local/bin/sierradb < " + program)
 	if hasSystemd() {

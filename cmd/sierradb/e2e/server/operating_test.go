@@ -9,9 +9,9 @@ import (
 	"sierradb/internal/testkit/slowtest"
 )
 
-// TestFailuresPage starts the cluster with fixed indexes, replaces one of its nodes, and restores their backups. Only
+// TestClusterPage starts the cluster with fixed indexes, replaces one of its nodes, and restores their backups. Only
 // the addresses and paths differ from the pages, and the nodes get a secret and fixed ports for each other.
-func TestFailuresPage(t *testing.T) {
+func TestClusterPage(t *testing.T) {
 	slowtest.Skip(t)
 	e2e.NeedPrograms(t, "bash")
 	t.Parallel()
@@ -20,14 +20,14 @@ func TestFailuresPage(t *testing.T) {
 	sh.Run(t, ports.Replace(t, `sierradb password cluster.secret > /dev/null
 clients=(9090 9091 9092) peers=(7100 7101 7102)
 export SIERRADB_CLUSTER_SECRET_FILE=cluster.secret SIERRADB_CLUSTER_JOIN=`+join+"\n"))
-	start := e2e.StepWith(t, e2e.ReadSteps(t, e2e.ReadPage(t, e2e.OperatingFolder+"cluster.md")), "--node-index").Script
+	steps := e2e.ReadSteps(t, e2e.ReadPage(t, e2e.OperatingFolder+"cluster.md"))
+	start := e2e.StepWith(t, steps, "--node-index").Script
 	sh.Run(t, strings.Replace(start, ":909$i", ":${clients[i]} --cluster-address 127.0.0.1:${peers[i]}", 1))
 	sh.Run(t,
 		ports.Replace(t, "sierradb status 127.0.0.1:9090 --wait 1m && redis-cli -p 9090 EAPPEND order-1 Placed\n"))
 	sh.Run(t, "kill -9 $! && wait $!; rm -r node2\n")
 
-	replace := e2e.StepWith(t, e2e.ReadSteps(t, e2e.ReadPage(t, e2e.OperatingFolder+"failures.md")),
-		"replace-node").Script
+	replace := e2e.StepWith(t, steps, "replace-node").Script
 	replace = strings.NewReplacer("0.0.0.0:7100", "127.0.0.1:7102", "db1:7100,db2:7100,db3:7100", join).Replace(replace)
 	sh.Run(t, ports.Replace(t, strings.TrimSpace(replace)+" --client-address 127.0.0.1:9092 2> new.log &\n"))
 	got := sh.Run(t, ports.Replace(t, "sierradb status 127.0.0.1:9092 --wait 1m && redis-cli -p 9092 ESVER order-1\n"))

@@ -40,8 +40,12 @@ func TestRecoveryPage(t *testing.T) {
 		"/backup/", "backup/", "export AWS", "# export AWS").Replace(pages)
 	r := &rehearsal{T: t, sh: e2e.StartShell(t), ports: make(e2e.PagePorts)}
 	r.left = e2e.ReadSteps(t, r.ports.Replace(t, pages))
-	r.take("aws s3api")  // TestArchive_LifecycleRule has an S3 server for it
-	r.take("backup/db1") // TestFailuresPage has a cluster for it
+	r.left = slices.DeleteFunc(r.left, e2e.PageStep.NeedsSetup) // TestProductionPage has machines for them
+
+	r.take("aws s3api")      // TestArchive_LifecycleRule has an S3 server for it
+	r.take("backup/db1")     // TestClusterPage has a cluster for it
+	r.take("stats --ends")   // runSplitDrill restores a cluster by hand
+	r.take("create-cluster") // runSplitDrill has this step, too
 	r.do(rehearsalSetup)
 	r.do(strings.TrimSpace(r.take("--set 'backup.to").Script) + " 2> server.log & await")
 	r.follow("OLD=1")

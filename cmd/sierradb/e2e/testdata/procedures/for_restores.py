@@ -22,7 +22,7 @@ def stop_all(shop):
 
 
 def restore_steps(shop, anchor, **values):
-    """A cluster is restored from its archive, as On a cluster says."""
+    """A cluster is restored from its archive, as Restore a cluster by hand allows."""
     store = shop.store
     source = store.dir if store.nodes == 1 else store.target
     return Steps(shop, f"{PAGE}#{anchor}", ARCHIVE=store.target, OLD=source, NEW=store.new_dir(), **values)
@@ -164,7 +164,7 @@ def lost_site(shop):
     steps.follow(
         {
             "Keep the old servers off": nothing,
-            "Start the store": start,
+            "Start the server": start,
             "Follow [After any restore]": lambda: after_any_restore(shop, restore),
         }
     )

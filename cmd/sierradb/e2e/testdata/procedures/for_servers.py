@@ -54,23 +54,20 @@ def split(shop):
         store.start(new)
         shop.start_writers()
 
-    names = {"bucket.count=32": f"bucket.count={2 * store.buckets}"}
-    actions = {"Stop the writers": stop_writers}
+    def delete():
+        delete_old_data(shop, old, old_archive)
+
+    count = f"bucket.count={2 * store.buckets}"
+    actions = {"Stop the writers": stop_writers, "Delete the old data": delete}
     if store.nodes == 1:
+        names = {"bucket.count=32": count}
         steps = Steps(shop, "operating/more-buckets.md#split-a-single-server", names, OLD=old, NEW=new)
-        actions |= {"Stop the server": stop, "Start the server": start}
-        steps.follow(actions | {"Delete `$OLD`": lambda: delete_old_data(shop, old, old_archive)})
+        steps.follow(actions | {"Stop the server": stop, "Start the server": start})
         return
-    names |= {f"old-{node}": folder for node, folder in enumerate(store.dirs(old))}
-    names |= {"old-$node": old.removesuffix("0") + "$node", "new-0": new}
-    steps = Steps(shop, "operating/more-buckets.md#split", names, OLD_ARCHIVE=old_archive)
-
-    def delete(block):
-        steps.values["NEW_ARCHIVE"] = store.archive()
-        steps.run(block)
-        shutil.rmtree(old_archive)
-
-    steps.follow(actions | {"Stop all nodes": stop, "Start all nodes": start, "rm -r": delete})
+    names = {f"old-{node}": folder for node, folder in enumerate(store.dirs(old))}
+    names |= {"old-$node": old.removesuffix("0") + "$node", "new-0": new, "restore": f"restore --set {count}"}
+    steps = Steps(shop, "operating/backup-and-restore.md#restore-a-cluster-by-hand", names)
+    steps.follow(actions | {"Stop all nodes": stop, "Start all nodes": start})
 
 
 def move_archive(shop):

@@ -10,6 +10,7 @@ incident and the remedy of a), or `a~b` (both incidents, then both remedies). Op
 
 import itertools
 import re
+from pathlib import Path
 
 import for_events
 import for_groups
@@ -18,9 +19,8 @@ import for_models
 import for_restores
 import for_servers
 from comparison import differences
-from manual import page
 
-# For each row of docs/operating/procedures.md, the procedures that follow its steps and note its effect in the ledger.
+# For each row of effects.md, the procedures that follow its steps and note its effect in the ledger.
 RULES = {
     "read-models.md#rebuild-without-downtime": [for_models.rebuild],
     "read-models.md#reset-a-model": [for_models.reset],
@@ -38,7 +38,7 @@ RULES = {
     "backup-and-restore.md#a-lost-site": [for_restores.lost_site],
     "backup-and-restore.md#directory-backups": [for_restores.lost_disk],
     "backup-and-restore.md#repair": [for_servers.repair],
-    "more-buckets.md#split": [for_servers.split],
+    "more-buckets.md#split-a-single-server": [for_servers.split],
     "archive.md#move-the-archive": [for_servers.move_archive],
     "import-export.md#migrate-with-little-downtime": [for_migration.migrate],
 }
@@ -71,15 +71,15 @@ CANNOT_OVERLAP = [
 
 
 def table_faults():
-    """Compares the rows of the manual's two tables with the rules."""
-    first, second, _ = page("operating/procedures.md").split("\n## ")[1:]
+    """Compares the rows of the two tables in effects.md with the rules."""
+    first, second = Path(__file__).with_name("effects.md").read_text().split("\n## ")[1:]
     rows = dict(re.findall(r"(?m)^\| \[(.*?)\]\((?:[./\w]*/)?(.*?)\) \|", first))
     names = re.findall(r"(?m)^\| ([^|]*?) \|", first)[2:]
     faults = [f"the row {name} has no link to its steps" for name in names if not name.startswith("[")]
     faults += [f"the ledger has no rule for {link}" for link in rows.values() if link not in RULES]
-    faults += [f"the manual's table lacks {link}" for link in RULES if link not in rows.values()]
+    faults += [f"effects.md lacks {link}" for link in RULES if link not in rows.values()]
     if re.findall(r"(?m)^\| ([^|]*?) \|", second)[2:] != list(rows):
-        faults.append("the two tables of procedures.md have different rows")
+        faults.append("the two tables of effects.md have different rows")
     return faults
 
 
