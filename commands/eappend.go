@@ -81,8 +81,8 @@ const noteAppended = "With WITHPOSITION, the reply has the field position. A rea
 	"that starts at this position gets the events that were stored after this append."
 
 const noteRetry = "The node replies once the events are on disk on a quorum of replicas. **Give each event an " +
-	"EVENT_ID.** If you then [retry the append](../concepts.md#idempotent-appends) in the same partition, the node " +
-	"stores nothing, and sends the original reply again."
+	"EVENT_ID.** If you then [retry the append](../guides/redis-libraries.md#idempotent-appends) in the same " +
+	"partition, the node stores nothing, and sends the original reply again."
 
 // eappend is one EAPPEND in flight. The session calls Parse, then Run, and Done once the store has answered. It reuses
 // the value for later commands.

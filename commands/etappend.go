@@ -72,7 +72,7 @@ var ETAppend = Module{
 		Returns: "The reply of EMAPPEND.",
 		Examples: []string{
 			`ETAPPEND {school} {school}log CourseDefined TAG course:1 PAYLOAD '{"seats":20}'`,
-			`ETAPPEND UNLESS PREFIX {app} TAG mail:ann@example.com {app} {app}users Registered TAG mail:ann@example.com`,
+			`ETAPPEND UNLESS PREFIX {app} TAG number:1001 {app} {app}orders Placed TAG number:1001`,
 			`ETAPPEND UNLESS PREFIX {school} TAG course:1 OR TAG student:7 FROM 1 {school} {school}log Joined TAG course:1 TAG student:7`,
 			`ETAPPEND UNLESS UNCHECKED PREFIX {7} EVENTS Cancelled {7} {7}order Shipped`,
 		},

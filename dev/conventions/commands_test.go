@@ -35,8 +35,6 @@ var runners = map[string][]runner{
 		runBy("clients/python/tests/test_changes.py", "renamed.jsonl"),
 		runBy(e2e+"clients/analysts_test.go", "## Events for analysts"),
 	},
-	"guides/recipes.md":         {runBy(e2e + "server/manual_test.go")},
-	"guides/tags.md":            {runBy(e2e + "server/manual_test.go")},
 	"guides/tenants.md":         {runBy(e2e + "server/manual_test.go")},
 	"guides/write-a-command.md": {runBy("examples/bank/page_test.go")},
 	"operating/archive.md": {

@@ -27,9 +27,9 @@ func TestConventions_GuidesQuoteTheExamples(t *testing.T) {
 	}{
 		{"docs/guides/aggregates.md", "python", 2, []string{"clients/python/examples/*.py"}},
 		{"docs/guides/once.md", "python", 1, []string{"clients/python/examples/*.py"}},
-		{"docs/guides/recipes.md", "ts", 3, []string{"clients/typescript/examples/*.ts"}},
+		{"docs/guides/recipes.md", "python", 2, []string{"clients/python/examples/*.py"}},
 		{"docs/guides/read-models.md", "python", 2, []string{"examples/python/courses/*.py", "clients/python/*/orders.py"}},
-		{"docs/guides/design.md", "python", 1, []string{"clients/python/examples/addresses.py"}},
+		{"docs/guides/tags.md", "python", 2, []string{"clients/python/examples/*.py"}},
 		{"docs/guides/changes.md", "python", 5, []string{"clients/python/examples/changes.py"}},
 		{"clients/python/examples/backfills.md", "python", 3, []string{"clients/python/examples/changes.py"}},
 	} {

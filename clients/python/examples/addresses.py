@@ -1,9 +1,13 @@
-"""The code of docs/guides/design.md: an e-mail address that is unique, and can change."""
+"""The code of docs/guides/recipes.md: an e-mail address that is unique, and can change."""
 
+import hmac
+import os
 from dataclasses import dataclass
 from functools import reduce
 
 from sierradb import Event, EventType, Evolver, New, Query, QueryItem, SierraDB, on
+
+SECRET = os.environ["ADDRESS_SECRET"].encode()
 
 
 class AddressInUse(Exception):
@@ -17,7 +21,8 @@ class Address:
 
 
 def tags_of(address: Address) -> list[str]:
-    return [f"email:{address.email}", f"address-of:{address.user}"]
+    keyed_hash = hmac.digest(SECRET, address.email.encode(), "sha256").hex()
+    return [f"email:{keyed_hash}", f"address-of:{address.user}"]
 
 
 Taken = EventType("AddressTaken", Address, tags=tags_of)

@@ -1,40 +1,40 @@
 """`decide` under trouble that the shared cases can't make, and the Python code of docs/guides/tags.md."""
 
-import re
 import runpy
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any
 
 import pytest
 
 from servers import Mock, Server, greeting
 from sierradb import Event, Matched, New, Query, QueryItem, SierraDB, SierraError, Unknown
 
+EXAMPLES = Path(__file__).parents[1] / "examples"
 SEATS, TAKE = Query([QueryItem(tags=["seat"])], ["{s}"]), [New("{s}log", "Taken", tags=["seat"])]
 TOO_LARGE = b"-TOOLARGE read first\r\n"
 
 
-def test_recipe(server: Server, capsys: pytest.CaptureFixture[str]) -> None:
+def test_long_histories(server: Server, capsys: pytest.CaptureFixture[str]) -> None:
     """Its wire loses every third reply to an append."""
-    page = (Path(__file__).parents[3] / "docs" / "guides" / "tags.md").read_text()
-    script, shown = re.findall(r"```python\n(from uuid.*?)```\s*```text\n(.*?)```", page, re.DOTALL)[0]
-    names: dict[str, Any] = {}
-    exec(script.replace("localhost:9090", server.url), names)
-    assert capsys.readouterr().out == shown
-    example = runpy.run_path(str(Path(__file__).parents[1] / "examples" / "guides.py"))
+    with SierraDB(server.url) as db:
+        runpy.run_path(str(EXAMPLES / "histories.py"))["main"](db)
+    assert capsys.readouterr().out == "{'number': 2}\n[True, True, False]\n"
+
+
+def test_courses_with_limited_seats(server: Server) -> None:
+    example = runpy.run_path(str(EXAMPLES / "guides.py"))
 
     def join(course: str, student: str) -> bool:
         try:
-            example["join"](names["db"], course, student)
+            example["join"](db, course, student)
         except example["Refused"]:
             return False
         return True
 
-    with names["db"], ThreadPoolExecutor(8) as pool:
+    with SierraDB(server.url) as db, ThreadPoolExecutor(8) as pool:
         assert sum(pool.map(join, ["popular"] * 16, map(str, range(16)))) == 2
         assert sum(pool.map(join, [f"c{n}" for n in range(8)], ["eager"] * 8)) == 3
-        assert len(names["db"].find("{school}", Query([QueryItem(["Joined"], ["course:popular"])])).events) == 2
+        assert len(db.find("{school}", Query([QueryItem(["Joined"], ["course:popular"])])).events) == 2
 
 
 def test_gives_up_after_its_patience(server: Server) -> None:

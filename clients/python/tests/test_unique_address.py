@@ -1,17 +1,21 @@
-"""The code of docs/guides/design.md, which examples/addresses.py has."""
+"""The unique address of docs/guides/recipes.md, which examples/addresses.py has."""
 
+import hmac
+import os
 import random
 import runpy
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
 from types import SimpleNamespace
+from unittest import mock
 
 import pytest
 
 from sierradb import SierraDB
 
-guide = SimpleNamespace(**runpy.run_path(str(Path(__file__).parents[1] / "examples/addresses.py")))
+with mock.patch.dict(os.environ, ADDRESS_SECRET="a secret"):
+    guide = SimpleNamespace(**runpy.run_path(str(Path(__file__).parents[1] / "examples/addresses.py")))
 
 
 @pytest.fixture
@@ -30,6 +34,13 @@ def test_a_changed_address_is_free_again(store):
     with pytest.raises(guide.AddressInUse):
         guide.set_address(store, "1", "ada@example.com")
     assert [e.name for e in store.read("{accounts}user-1")] == ["AddressTaken", "AddressReleased", "AddressTaken"]
+
+
+def test_the_tags_have_only_a_keyed_hash_of_the_address(store):
+    guide.set_address(store, "1", " Ada@example.com")
+    (stored,) = store.read("{accounts}user-1")
+    keyed_hash = hmac.digest(b"a secret", b"ada@example.com", "sha256").hex()
+    assert sorted(stored.tags) == ["address-of:1", f"email:{keyed_hash}"]
 
 
 def test_forget_frees_only_the_address_that_the_user_still_has(store):
