@@ -15,8 +15,8 @@ import (
 var shellComment = regexp.MustCompile(` +# .*`)
 
 // TestREADME types the README's commands into redis-cli, against a server with default settings (but for the port and
-// the directory). .ci/run runs its "make test", TestExamples its decision, and TestPage of examples/bank its
-// simulations.
+// the directory). .ci/install runs its "git clone", .ci/run its "make test", TestExamples its decision, and TestPage of
+// examples/bank its simulations.
 func TestREADME(t *testing.T) {
 	cli := e2e.RedisCLI(t)
 	text, err := os.ReadFile(e2e.Readme)
@@ -33,8 +33,8 @@ func TestREADME(t *testing.T) {
 			scripts = append(scripts, shellComment.ReplaceAllString(block[2], ""))
 		}
 	}
-	if !slices.Equal(languages, []string{"sh", "text", "ts", "console"}) ||
-		!slices.Equal(scripts, []string{"make test\ngo run ./cmd/sierradb --client-address 127.0.0.1:9090\n"}) {
+	const start = "git clone URL sierradb && cd sierradb\ngo run ./cmd/sierradb --client-address 127.0.0.1:9090\n"
+	if !slices.Equal(languages, []string{"sh", "text", "ts", "console"}) || !slices.Equal(scripts, []string{start}) {
 		t.Errorf("the README has commands that no test runs: blocks of %v, with %q", languages, scripts)
 	}
 	s := e2e.Start(t, "")
