@@ -35,9 +35,9 @@ var EAppend = Module{
 			noteRetry,
 			noteAppended,
 			noteAfterTick,
-			"If the stream id has a hash tag, as the 7 in `order-{7}`, only that text between the first { and the next } " +
-				"selects the partition. If you append with a PARTITION_KEY, give each read the same key, because the same stream " +
-				"id under another key is another stream.",
+			"If the stream id has a key in braces, as the 7 in `order-{7}`, only that text between the first { and the " +
+				"next } selects the partition. If you append with a PARTITION_KEY, give each read the same key, because the " +
+				"same stream id under another key is another stream.",
 		},
 		Returns: "A map with event_id, partition_key, partition_id, partition_sequence, stream_version and timestamp.",
 		Examples: []string{

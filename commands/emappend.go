@@ -30,7 +30,7 @@ var EMAppend = Module{
 		Notes: []string{
 			"Either all events are appended, with consecutive sequences, or none is. An event's EXPECTED_VERSION counts the " +
 				"earlier events of the same command: for two events of a new stream, expect empty and then 0.",
-			"With a partition key in braces, such as `{7}`, each stream id must have that hash tag, as `order-{7}` does, or " +
+			"With a partition key in braces, such as `{7}`, each stream id must have that key, as `order-{7}` does, or " +
 				"be the text in the braces. You can read such streams without a PARTITION_KEY.",
 			"No separator stands between two events, so the node reads a word such as PAYLOAD as an option, and not as the " +
 				"next stream id. Therefore only the first event can go to a stream whose id is the name of an option. " +
@@ -58,7 +58,7 @@ var EMAppend = Module{
 
 var argSharedKey = Arg{
 	Name: "partition_key", Type: "string",
-	About: "selects the partition of all events: a UUID, or {name} for the partition key of that hash tag or stream id",
+	About: "selects the partition of all events: a UUID, or {name} for that key in braces or that stream id",
 }
 
 // emappend is also the command of ETAPPEND.

@@ -44,8 +44,8 @@ var ETAppend = Module{
 			"**A condition sees only the partition of the key.** [tags.md](../guides/tags.md) explains conditions " +
 				"and their pitfalls.",
 			"The node checks each condition, because one with a wrong key, prefix, tag or name would let every append " +
-				"pass. The append fails with INVALIDARG unless three things hold: the partition key is the hash tag of all " +
-				"new events' streams, each PREFIX contains that hash tag in braces, and at least one new event matches the " +
+				"pass. The append fails with INVALIDARG unless three things hold: all new events' streams have the " +
+				"partition key in braces, each PREFIX contains that key in braces, and at least one new event matches the " +
 				"filter. A store with one partition needs no PREFIX. Write UNCHECKED for a rule that is about other events, " +
 				"such as \"ship unless cancelled\".",
 			"To make a decision depend on what you have read, read the partition with EPREAD and a filter, from a sequence " +
