@@ -87,9 +87,9 @@ func ExampleClient_Append_conflict() {
 	db, ctx, stop := exampleClient()
 	defer stop()
 
-	register := func(name string) error {
+	reserve := func(name string) error {
 		_, err := db.Append(ctx, client.NewEvent{
-			Stream:   "email-alice@example.com",
+			Stream:   "seat-12",
 			Name:     "Taken",
 			Expected: client.Empty,
 			Payload:  []byte(name),
@@ -99,16 +99,16 @@ func ExampleClient_Append_conflict() {
 		case errors.Is(err, client.ErrUnknown):
 			return err // it may have been appended: look before trying again
 		case errors.As(err, &wrong):
-			return fmt.Errorf("the address is taken, at version %d", wrong.Version)
+			return fmt.Errorf("the seat is taken, at version %d", wrong.Version)
 		}
 		return err
 	}
 
-	fmt.Println(register("alice"))
-	fmt.Println(register("mallory"))
+	fmt.Println(reserve("alice"))
+	fmt.Println(reserve("mallory"))
 	// Output:
 	// <nil>
-	// the address is taken, at version 0
+	// the seat is taken, at version 0
 }
 
 func ExampleClient_AppendAll() {
