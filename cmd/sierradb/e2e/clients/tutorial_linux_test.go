@@ -21,9 +21,6 @@ import (
 func TestTutorial(t *testing.T) {
 	for _, language := range tutorialLanguages {
 		t.Run(language, func(t *testing.T) {
-			if language == "Go" {
-				slowtest.Long(t) // it compiles SQLite
-			}
 			e2e.NeedClients(t)
 			e2e.NeedPrograms(t, "bash", "curl")
 			t.Parallel()
