@@ -33,7 +33,7 @@ func RerunInNamespaces(t *testing.T, variables ...string) {
 	// The shell stays as the first process, which has to collect the servers that have ended.
 	args := slices.Concat(isolate[1:], []string{
 		"env", "-i", "PATH=" + os.Getenv("PATH"), "HOME=" + dir, "TMPDIR=" + dir, NamespacesVariable + "=" + dir,
-		"CI=" + os.Getenv("CI"), "SIERRADB_E2E_BINARY=" + Binary(t),
+		"CI=" + os.Getenv("CI"), "LONG_TESTS=" + os.Getenv("LONG_TESTS"), "SIERRADB_E2E_BINARY=" + Binary(t),
 	}, variables, []string{
 		"bash", "-c", `mount -t tmpfs tmpfs "$HOME" && "$@"; exit`, "bash",
 		self, "-test.run=^" + t.Name() + "$", "-test.timeout=30m", "-test.v",
