@@ -269,7 +269,7 @@ func (o *operator) followPage(step e2e.PageStep) {
 func (o *operator) restore(step e2e.PageStep) {
 	command := strings.TrimSpace(step.Script)
 	o.do(interrupt + "db ECLUSTER FACTOR 5 && rm -rf ../copy && cp -a . ../copy")
-	o.wantFailure(command+" --set bucket.count=6", "must be a multiple")
+	o.wantFailure(command+" --set bucket.count=6", "multiple of")
 	o.wantFailure(command+" --from /var/lib/sierradb/none", "This run has stopped no node")
 
 	o.want(`interrupt_at "*'create-cluster'*" `+command, "interrupted")
