@@ -35,7 +35,8 @@ type (
 	sqlText func(ctx context.Context, query string) (string, error)
 )
 
-// SQL returns a database of database/sql for read models.
+// SQL returns a database of database/sql for read models. Let its pool open at least two connections, because the
+// runner may need a second one to tell a slow statement from a lost connection.
 func SQL(db *sql.DB) Database[*sql.Tx] {
 	pool := sqlPool{db}
 	return Database[*sql.Tx]{sqlDatabase{exec: pool.exec, text: pool.text, begin: pool.begin, dropDead: pool.dropDead}}

@@ -352,6 +352,9 @@ export class SierraDB<E extends Events = Events> {
    * Every event behind a position, then each new one, for ever: of the whole store, a stream, several streams or a partition.
    * With `untilEnd` the loop ends when it has had all. `signal` and `close` end it, too.
    *
+   * Without `untilEnd`, the loop reconnects after any outage. Only a permanent error makes it throw, such as READERR
+   * for corrupt data.
+   *
    * An event that was appended after the reply to another one, or after reading it, comes after
    * that one, whatever their streams.
    *

@@ -21,7 +21,8 @@ export type EventType<T> = {
   readonly new: (stream: string, data: T, options?: Options) => New;
   /**
    * The data of a stored event. It throws `Unreadable` for another name, an unknown schema, data that does not fit, a
-   * field that the type does not read, or a default that differs between reads.
+   * field that the type does not read, or a default that differs between reads. A field whose value is null need not
+   * be read.
    */
   readonly read: (e: Event) => T;
 };

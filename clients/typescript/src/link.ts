@@ -16,6 +16,7 @@ export const dueKeyword = Buffer.from('DUE');
 
 /** How a client gets into a node. What is given here wins over the URL. */
 export type Login = {
+  /** With a password alone, here or in the URL, the user is `default`. */
   user?: string | undefined;
   password?: string | undefined;
   /** Turns TLS on. An authority of your own is `{ ca: readFileSync('ca.crt') }`. */

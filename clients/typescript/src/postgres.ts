@@ -16,6 +16,9 @@ const ignore = (): void => {};
  * small pool of its own, because requests that call `wait` could hold all connections of a shared one. The model
  * notices a connection that has fallen silent, as after a failover, so the pool needs no time limits. From
  * node-postgres 8.23 on, the statements of a `queued` projection share their round trips.
+ *
+ * Let the pool open at least two connections, because the model may need a second one to tell a slow statement from a
+ * lost connection.
  */
 export function postgres<Pool extends AnyPool>(pool: Pool): Database<Pick<Pool, 'query'>>;
 /**

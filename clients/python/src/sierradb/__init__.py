@@ -180,7 +180,8 @@ class SierraDB:
     """A client for any number of threads. `sierradb.asyncio` has the same with await. Of a cluster, `url` names all
     nodes: `db1:9090, db2:9090, db3:9090`. If one does not answer, the next is asked. What can pass is tried again for
     `patience`, but for 2 seconds at most until a server has answered. `user`, `password` and `tls` win over the URL,
-    `tls_ca` is the file of an authority to trust, and `name` is what CLIENT LIST shows.
+    `tls_ca` is the file of an authority to trust, and `name` is what CLIENT LIST shows. A password without a name logs
+    in as the user "default".
 
     The client refuses calls that are valid but probably mistakes, such as a prefix that ends with a wildcard.
     `strict=False` switches these checks off for one call. The client's own `strict=True` has no effect.
@@ -497,6 +498,9 @@ class SierraDB:
         `streams` or a `partition`. With `until_end` the loop ends when there are no more. With `prefix` and `events`,
         or a `query`, the server passes over other events, and `on_passed` gets the position if that has moved without
         an event.
+
+        Without `until_end`, the loop reconnects after any outage. Only a permanent error makes it raise, such as
+        READERR for corrupt data.
 
         With `on_lost`, the loop goes on from a position whose events a restore or a recovery has removed. The callback
         gets the first lost sequence of each affected partition, and must discard what the program has from there on.

@@ -42,7 +42,10 @@ public final class Options {
         return new Options();
     }
 
-    /** Logs in as a user. The password needs no percent-encoding. */
+    /**
+     * Logs in as a user. The password needs no percent-encoding. A password with an empty name, here or in the URL,
+     * logs in as the user {@code default}.
+     */
     public Options login(String userName, String userPassword) {
         Options o = copy();
         o.user = Objects.requireNonNull(userName, "user");
