@@ -21,7 +21,8 @@ import (
 // The packages let the compiler keep other code from writing a part's state. Parts get no messages of their own,
 // because they read the log, and must see it in one consistent state. Changes of members, writes to the disk, amnesia
 // and forwarding stay in Replica: each of them changes Raft's state or the lists of appends in many places, so an
-// interface for them would have to expose the whole replica.
+// interface for them would have to expose the whole replica. Lookups of events stay, too, because a package would only
+// put the same code behind one more interface. [Log] is large because it is the union of what all parts need.
 
 // makeParts is a step of New.
 func (r *Replica) makeParts() {

@@ -124,6 +124,10 @@ func segmentLine(s archivefs.Segment) string {
 
 // removeOutdated durably deletes the segments whose pieces have changed since the lines of a marker were written. Such
 // a segment may have content that a purge has removed from the archive.
+//
+// Every purge changes the names of the pieces that it rewrites. Comparing the deletion records would not be enough:
+// trimmed events leave the archive after backup.undo_days, and the records don't say which of them have left. In
+// return, a segment is also downloaded again if the server has only joined its small pieces.
 func (p *Plan) removeOutdated(to vfs.FS, lines []string) error {
 	lines = slices.Sorted(slices.Values(lines))
 	for b := range event.BucketID(len(p.Choices)) {

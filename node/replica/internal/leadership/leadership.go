@@ -31,6 +31,9 @@ import (
 )
 
 // Facts is what a policy may ask its replica. No method changes anything. A member is named by its Raft id.
+//
+// A policy asks for each fact when it needs that fact. Handing it all facts at each timer tick would cost more, because
+// most ticks need few of them, and computing some of them allocates memory.
 type Facts interface {
 	// Ticks returns how many timer ticks have passed since the replica started.
 	Ticks() int
