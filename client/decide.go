@@ -20,9 +20,9 @@ type Found struct {
 	NextSequence uint64
 }
 
-// Find returns the events that match a query in the partition of key, from a sequence on. The key is a hash tag such as
+// Find returns the events that match a query in the partition of key, from a sequence on. The key is in braces, such as
 // "{school}", or a UUID. Other keys share the partition: a prefix in the query excludes their streams. A prefix
-// that ends with * is refused, since that is no wildcard. So is a prefix that has another hash tag than the key, or
+// that ends with * is refused, since that is no wildcard. So is a prefix that has another key in braces, or
 // lacks its braces. Find passes over deleted events.
 func (c *Client) Find(ctx context.Context, key string, q Query, from uint64) (Found, error) {
 	return c.find(ctx, key, q, from, false)
@@ -61,11 +61,11 @@ func (c *Client) searchOf(key string, q Query) (Partition, []string, error) {
 // AppendUnless is [Client.Commit] with a condition: it appends the events unless the partition of key has an event that
 // matches the query, at the sequence from or later. If it has one, the error is a [*MatchedError].
 //
-// The condition sees no other partition. With a key such as "{school}", each stream id must have that hash tag. With a
+// The condition sees no other partition. With a key such as "{school}", each stream id must contain that key. With a
 // UUID, the events are appended with that partition key.
 //
-// The node checks that the condition can see its own rule: the key is a hash tag, the query has prefixes with that hash
-// tag, and at least one of the events matches the query. Otherwise the error is [ErrInvalidArg]. For a rule that is
+// The node checks that the condition can see its own rule: the key is in braces, the query has prefixes with that
+// key, and at least one of the events matches the query. Otherwise the error is [ErrInvalidArg]. For a rule that is
 // about other events, such as "ship unless cancelled", turn the check off with [Client.WithStrict].
 func (c *Client) AppendUnless(
 	ctx context.Context, key string, q Query, from uint64, events ...NewEvent,

@@ -121,20 +121,20 @@ func mistakeInScope(key string, prefixes []string) string {
 	keyTag := route.TagOf(strings.TrimSuffix(name, "}"))
 	for _, prefix := range prefixes {
 		if prefix == keyTag {
-			return fmt.Sprintf("a prefix lacks the braces of the key's hash tag; in place of %q, write %q", prefix,
+			return fmt.Sprintf("a prefix lacks the braces of the key; in place of %q, write %q", prefix,
 				"{"+keyTag+"}")
 		}
 		if tag := route.TagOf(prefix); tag != prefix && tag != keyTag {
-			return fmt.Sprintf("a prefix has another hash tag than the key, and only the partition of the key is read; "+
+			return fmt.Sprintf("a prefix has another key in braces than the call, and only one partition is read; "+
 				"correct the key %q or the prefix %q", key, prefix)
 		}
 	}
 	return ""
 }
 
-// mistakeInPartitions describes a prefix whose hash tag gives none of the keys that name the partitions to read. The
-// check needs keys that stream ids give, which are UUIDs of version 5: any other key may hold streams with any id, and
-// a number may come from a loop over all partitions.
+// mistakeInPartitions describes a prefix whose key in braces gives none of the keys that name the partitions to read.
+// The check needs keys that stream ids give, which are UUIDs of version 5: any other key may hold streams with any id,
+// and a number may come from a loop over all partitions.
 func mistakeInPartitions(partitions []Partition, prefixes ...string) string {
 	mayHoldAnyID := func(p Partition) bool {
 		key, isKey := p.(PartitionKey)
@@ -146,7 +146,7 @@ func mistakeInPartitions(partitions []Partition, prefixes ...string) string {
 	for _, prefix := range prefixes {
 		var defaultKey Partition = PartitionKey(route.HomeOf(prefix))
 		if route.TagOf(prefix) != prefix && !slices.Contains(partitions, defaultKey) {
-			return fmt.Sprintf("a prefix has another hash tag than the key, and only the partition of the key is read; "+
+			return fmt.Sprintf("a prefix has another key in braces than the call, and only one partition is read; "+
 				"correct the partition or the prefix %q", prefix)
 		}
 	}
@@ -156,8 +156,8 @@ func mistakeInPartitions(partitions []Partition, prefixes ...string) string {
 // missingWords are what the languages of the clients print for a missing value.
 var missingWords = []string{"undefined", "null", "None", "<nil>"}
 
-// missingValueIn describes a stream id, a key or a tag that has such a word as its hash tag or as its last part. The
-// word may come from a user, so this is only for [Client.warn].
+// missingValueIn describes a stream id, a key or a tag that has such a word as its key in braces or as its last part.
+// The word may come from a user, so this is only for [Client.warn].
 func missingValueIn(texts ...string) string {
 	for _, text := range texts {
 		hashTag := route.TagOf(text)

@@ -150,7 +150,7 @@ func (c *emappend) refuseKeyword(a *Args, first bool) {
 		return
 	}
 	w := a.words[a.next]
-	if len(w) > len("UNLESS") { // as most ids are, whose hash tags then need not be found
+	if len(w) > len("UNLESS") { // as most ids are, whose keys in braces then need not be found
 		return
 	}
 	livesElsewhere := a.keyOwner != nil && route.TagOf(unsafeString(w)) != string(route.TagOf(a.keyOwner))

@@ -83,7 +83,7 @@ func (s *Steps) deriveKey(t *event.Transaction) error {
 	first := t.Events[0].Stream
 	if stranger, found := guard.Stranger(t); found {
 		return guard.Invalidf("the streams %s and %s don't share a partition key, so they can't be in one transaction: "+
-			"give their ids the same hash tag, as in {bank}a and {bank}b", clienttext.Quote([]byte(first)),
+			"give their ids the same key in braces, as in {bank}a and {bank}b", clienttext.Quote([]byte(first)),
 			clienttext.Quote([]byte(stranger)))
 	}
 	key := route.HomeOf(first)
@@ -96,7 +96,8 @@ func (s *Steps) deriveKey(t *event.Transaction) error {
 	scanned := s.read.partitions
 	if t.Unless != nil && len(scanned) > 0 && !slices.Contains(scanned, route.PartitionOf(key, s.Partitions())) {
 		return guard.Invalidf("the stream %s is in no partition that the command has scanned, so the condition would not "+
-			"see those events: give all streams one hash tag, or set Transaction.Key", clienttext.Quote([]byte(first)))
+			"see those events: give all streams one key in braces, or set Transaction.Key",
+			clienttext.Quote([]byte(first)))
 	}
 	if s.read.hasMore {
 		return guard.Invalidf("the command has read too many streams with partition keys of their own to tell the key " +

@@ -70,7 +70,7 @@ func checkKeyIsHashTag(t *event.Transaction) error {
 		stream := t.Events[i].Stream
 		hashTag := route.TagOf(stream)
 		if hashTag != checked && route.KeyOf(hashTag) != t.Key {
-			return guard.Invalidf("STRICT: the partition key is not the hash tag of the streams, so the condition "+
+			return guard.Invalidf("STRICT: the partition key is not the streams' key in braces, so the condition "+
 				"misses events that are appended without this key; give the key in braces, which is %s for stream %s, %s",
 				clienttext.Quote([]byte("{"+hashTag+"}")), clienttext.Quote([]byte(stream)), unlessMeant)
 		}
@@ -81,7 +81,7 @@ func checkKeyIsHashTag(t *event.Transaction) error {
 
 // checkPrefixes refuses a filter that also matches streams of other partitions, where a condition does not search.
 func checkPrefixes(f *event.Filter, hashTag string) error {
-	const remedy = "give all streams of the rule one hash tag, as in {users}user-1, and use it in the key and in " +
+	const remedy = "give all streams of the rule one key in braces, as in {users}user-1, and use it in the key and in " +
 		"each PREFIX, " + unlessMeant
 	for i := range f.PrefixCount() {
 		prefix := f.PrefixAt(i)
@@ -91,7 +91,7 @@ func checkPrefixes(f *event.Filter, hashTag string) error {
 		}
 		own := route.TagOf(prefix)
 		if hasBraces := own != prefix; !hasBraces || own != hashTag {
-			return guard.Invalidf("STRICT: a PREFIX lacks the hash tag of the key, and the condition sees only the "+
+			return guard.Invalidf("STRICT: a PREFIX lacks the key in braces, and the condition sees only the "+
 				"partition of its key; PREFIX %s does not contain %s: %s", clienttext.Quote([]byte(prefix)),
 				clienttext.Quote([]byte("{"+hashTag+"}")), remedy)
 		}

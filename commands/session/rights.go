@@ -193,7 +193,7 @@ func (s *Session) readerRefusal(u *access.User, q *event.Query) *commands.Error 
 func granted(s access.Streams) string { return cmp.Or(s.String(), "(none)") }
 
 // grantedFor is granted for the refusal of some streams. If those have the snapshots of granted streams, it also names
-// the pattern that the user lacks, which is hard to guess: the clients put an id without a hash tag into braces.
+// the pattern that the user lacks, which is hard to guess: the clients put an id without braces into braces.
 func grantedFor(refused access.Pattern, s access.Streams) string {
 	for _, own := range s {
 		braced := "{" + own.Text

@@ -59,7 +59,7 @@ func IsForeign(stream, name string, metadata []byte) bool {
 	return err != nil
 }
 
-// cutApplication cuts the hash tag, with its braces, from the beginning of an id. Without one, both parts are empty.
+// cutApplication cuts the key, with its braces, from the beginning of an id. Without one, both parts are empty.
 func cutApplication(id string) (app, rest string) {
 	if !strings.HasPrefix(id, "{") {
 		return "", ""
@@ -101,7 +101,7 @@ func NoticeName(stream string) string {
 }
 
 // ErasuresOf returns the stream of the own partition that has an empty event for each erasure of some snapshots. These
-// events are in the transactions of the records, so the hash tag gives them the key of [Stream].
+// events are in the transactions of the records, so the key in braces gives them the key of [Stream].
 func ErasuresOf(snapshots event.StreamKey) event.StreamKey {
 	hash := uuid.NewSHA1(snapshots.Key, []byte(snapshots.ID))
 	return event.StreamKey{Key: Stream.Key, ID: "{" + streamID + "}erased/" + hash.String()}

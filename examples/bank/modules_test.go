@@ -84,9 +84,9 @@ func TestFunc_KeyOfATransfer(t *testing.T) {
 		isConditional, warns bool
 		refusal              string
 	}{
-		"one hash tag":            {read: streamOf("{bank}a", bank), streams: "{bank}a {bank}b"},
+		"one key in braces":       {read: streamOf("{bank}a", bank), streams: "{bank}a {bank}b"},
 		"with a condition":        {read: streamOf("{bank}a", bank), streams: "{bank}a {bank}b", isConditional: true},
-		"no hash tag":             {read: streamOf("a", route.HomeOf("a")), streams: "a b", refusal: "the same hash tag"},
+		"no key in braces":        {read: streamOf("a", route.HomeOf("a")), streams: "a b", refusal: "same key in braces"},
 		"read under a key":        {read: streamOf("{bank}b", own), streams: "{bank}a {bank}b", refusal: "not its default"},
 		"read without a key":      {read: streamOf("a", uuid.Nil), streams: "a", refusal: "not its default", warns: true},
 		"found under a key":       {read: ownPartition, streams: "keyed", refusal: "not its default"},

@@ -8,7 +8,8 @@ import (
 	"sierradb/client"
 )
 
-// The streams are a prefix and an id. All customers share a hash tag, because one rule concerns all their addresses.
+// The streams are a prefix and an id. All customers share a key in braces, because one rule concerns all their
+// addresses.
 const (
 	coursePrefix    = "course-"
 	customersKey    = "{customers}"

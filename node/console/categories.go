@@ -19,7 +19,7 @@ const (
 	listingsMax = 2 * categoriesMax
 )
 
-// A category is the streams whose ids are the same up to the first dash, or up to the end of a hash tag.
+// A category is the streams whose ids are the same up to the first dash, or up to the end of a key in braces.
 type category struct {
 	Prefix  string // "" for the streams without a category
 	Streams int    // at most countedMax+1

@@ -189,8 +189,8 @@ export class SierraDB<E extends Events = Events> {
   }
 
   /**
-   * The events that match a query in the partition of `key`, from the sequence `start` on. The key is a hash tag such as
-   * '{school}', or a UUID. Other keys share the partition: a prefix in the query excludes their streams.
+   * The events that match a query in the partition of `key`, from the sequence `start` on. The key is in braces, such
+   * as '{school}', or a UUID. Other keys share the partition: a prefix in the query excludes their streams.
    */
   find(key: string, query: Query, start = 0, options: Finding = {}): Promise<Found<E>> {
     return find(this.#shared, key, query, start, options);
@@ -198,9 +198,9 @@ export class SierraDB<E extends Events = Events> {
 
   /**
    * `commit` with a condition: throws `Matched` if `find(key, query, start)` would find an event. The condition sees no
-   * other partition than that of `key`, and each stream id must have its hash tag. If the condition can't see the events of
-   * its own rule, the call throws INVALIDARG. Pass `{ strict: false }` for a condition that is
-   * only about other events, as in "ship unless cancelled".
+   * other partition than that of `key`, and each stream id must contain that key. If the condition can't see the events
+   * of its own rule, the call throws INVALIDARG. Pass `{ strict: false }` for a condition that is only about other
+   * events, as in "ship unless cancelled".
    */
   async appendUnless(
     key: string, query: Query, events: New<E>[], start = 0, options: Strictness = {},

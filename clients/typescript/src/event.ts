@@ -139,7 +139,7 @@ export function checkEvent(
   }
 }
 
-// What the four languages print for a missing value: as a hash tag, or as the last part of a stream id or a tag.
+// What the four languages print for a missing value: as a key in braces, or as the last part of a stream id or a tag.
 const missing = /\{(undefined|null|None|<nil>)\}|[-:=](undefined|null|None|<nil>)$/;
 
 /** Warns of a stream id, a key or a tag that was built from a missing value. It refuses none, because the word may come from a user. */

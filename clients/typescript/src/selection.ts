@@ -84,7 +84,7 @@ export function checkHashTags(mistakes: Mistakes, key: unknown, filter: Filter, 
   if (!isInBraces(key)) return;
   checkMissing(mistakes, key, call);
   const apart = prefixesOf(filter).find((prefix) => hasHashTag(prefix) && keyOf(prefix) !== canonical(key));
-  if (apart) refuse(`a prefix has another hash tag than the key, and only the partition of the key is read; compare "${apart}" with "${key}"`, call);
+  if (apart) refuse(`a prefix has another key in braces than the call, and only one partition is read; compare "${apart}" with "${key}"`, call);
 }
 
 /** Refuses an option that is given without a value, as a misspelt property gives it, so that more events are selected. */
@@ -141,7 +141,7 @@ function several(streams: NonNullable<Selected['streams']>, commonKey: string | 
 
 const namespace = Buffer.from('219bd637e27953e99e2beabe5d9120cc', 'hex');
 
-/** The name from which a stream id gets its partition key: its hash tag, or the whole id. */
+/** The name from which a stream id gets its partition key: its key in braces, or the whole id. */
 export const nameOfKey = (stream: string): string => hashTag.exec(stream)?.[1] || stream;
 
 /** The partition key that a stream id gives: the version 5 UUID of that name. */

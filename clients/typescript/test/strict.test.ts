@@ -73,7 +73,7 @@ test('a call can say that a likely mistake is intended', async (t) => {
   const strict = open(t, url);
   const mistakes: [(db: SierraDB, how: Strictness) => Promise<unknown>, RegExp][] = [
     [(db, how) => db.keep('a-', { maxLength: 9 }).then(() => db.keep('a-', { maxLength: undefined, ...how })), /its limits are undefined/],
-    [(db, how) => db.find('{s}', { prefixes: ['log-{t}'] }, 0, how), /another hash tag/],
+    [(db, how) => db.find('{s}', { prefixes: ['log-{t}'] }, 0, how), /another key in braces/],
     [(db, how) => list(db.follow('', { prefix: undefined as never, events: ['A'], untilEnd: true, ...how })), /give prefix a value/],
     [(db, how) => db.append('a', 'Sold', 1, { time: 20260101, ...how }), /is no date/],
     [(db, how) => db.appendAll([{ stream: 'a', name: 'Sold', tags: ['seat '], ...how }]), /white space/],
@@ -90,8 +90,8 @@ test('a call can say that a likely mistake is intended', async (t) => {
   }
   await assert.rejects(list(strict.pages('', { streams: ['a', 'order-*'], untilEnd: true })), /stream id is no wildcard/);
   await assert.rejects(strict.createGroup('g', { from: START, events: ['A,B'] }), /a comma does not separate/);
-  await assert.rejects(list(strict.pages('', { partition: '{s}', prefix: 'log-{t}', untilEnd: true })), /another hash tag/);
-  await assert.rejects(list(strict.readPartition('{s}', 0, 9, { query: { prefixes: ['{t}'] } })), /another hash tag/);
+  await assert.rejects(list(strict.pages('', { partition: '{s}', prefix: 'log-{t}', untilEnd: true })), /another key in braces/);
+  await assert.rejects(list(strict.readPartition('{s}', 0, 9, { query: { prefixes: ['{t}'] } })), /another key in braces/);
   await assert.rejects(list(strict.readPartition(0, 0, 9, { query: undefined })), /give query a value/);
   await assert.rejects(strict.createGroup('g', { prefix: undefined as never }), /give prefix a value/);
   for (const partition of ['{t}', 3]) await list(strict.readPartition(partition, 0, 9, { prefix: 'log-{t}', query: undefined }));

@@ -7,7 +7,7 @@ from uuid import UUID
 from sierradb import EventType
 
 COURSE = "course-"
-CUSTOMERS = "{customers}"  # a hash tag: all customers share a partition, so one decision sees all addresses
+CUSTOMERS = "{customers}"  # a key in braces: all customers share a partition, so one decision sees all addresses
 CUSTOMER = CUSTOMERS + "customer-"
 DEPARTURE = "departure-"
 

@@ -1,7 +1,7 @@
 import { eventType } from 'sierradb';
 import { z } from 'zod';
 
-// A stream is a prefix and an id. All customers share a hash tag, because one rule concerns all their addresses.
+// A stream is a prefix and an id. All customers share a key in braces, because one rule concerns all their addresses.
 export const customersKey = '{customers}';
 export const prefixes = { course: 'course-', customer: `${customersKey}customer-`, departure: 'departure-' };
 export const idOf = (stream: string): string => stream.slice(stream.indexOf('-') + 1);

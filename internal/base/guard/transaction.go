@@ -96,7 +96,7 @@ type Warning struct {
 
 // StrandsStream is the Cause for events that begin a second stream with the id of another one.
 const StrandsStream = "Transaction.Key is not the key of all its streams, so other commands don't find the events of " +
-	"the rest: give all streams one hash tag, as in {bank}a and {bank}b"
+	"the rest: give all streams one key in braces, as in {bank}a and {bank}b"
 
 // Stranger returns a stream of a transaction whose default partition key is not that of the first one.
 func Stranger(t *event.Transaction) (stream string, found bool) {

@@ -30,8 +30,8 @@ func (r *Router) listStreams(env *actor.Env, q *activeQuery) {
 	r.askForStreams(env, q, q.Selection)
 }
 
-// askForStreams asks all buckets. Streams with one hash tag are neighbors in the list and share a bucket. So the bucket
-// in which the last page has ended, or else that of the prefix, is asked for a whole page.
+// askForStreams asks all buckets. Streams with one key in braces are neighbors in the list and share a bucket. So the
+// bucket in which the last page has ended, or else that of the prefix, is asked for a whole page.
 func (r *Router) askForStreams(env *actor.Env, q *activeQuery, s event.Selection) {
 	near, key := cmp.Or(s.Stream.ID, s.Prefix), s.Stream.Key
 	if s.Stream.ID == "" || key == uuid.Max {

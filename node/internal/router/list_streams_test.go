@@ -94,7 +94,7 @@ func listPage(t *testing.T, ids, absent string, limit, piece int) (page string, 
 	return strings.Join(listed, ""), more
 }
 
-// Runs of neighboring streams share a bucket, as those of one hash tag do.
+// Runs of neighboring streams share a bucket, as those of one key in braces do.
 func TestListStreams_FillsThePageWithinItsMemory(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 300 {

@@ -118,7 +118,7 @@ func (m *Model) SkipsAfterLossIn(id event.PartitionID) bool {
 	return m.Partitions[id].hasLost && m.Excuse("numbers reused after a loss")
 }
 
-// TagPattern finds the hash tag in the id of a stream.
+// TagPattern finds the key in braces in the id of a stream.
 var TagPattern = regexp.MustCompile(`^[^{]*\{([^}]+)\}`)
 
 // HomeOf returns the default partition key of a stream.

@@ -183,7 +183,7 @@ func recentNames(g *world.Gen) string {
 	return strings.Join(names, ",")
 }
 
-// strictClaim makes a checked append to a stream with a hash tag. Half of them have one of the usual mistakes.
+// strictClaim makes a checked append to a stream with a key in braces. Half of them have one of the usual mistakes.
 func strictClaim(g *world.Gen) *world.Request {
 	name := event.StreamKey{Key: model.HomeOf("s0"), ID: world.StreamID(1)}
 	tag := drawTag(g)

@@ -296,7 +296,7 @@ class SierraDB:
         allow_deleted: bool = True,
         strict: bool | None = None,
     ) -> Found:
-        """The events that match a query in the partition of `key`, from the sequence `start` on. The key is a hash tag
+        """The events that match a query in the partition of `key`, from the sequence `start` on. The key is in braces,
         such as "{school}", or a UUID. Other keys share the partition: a prefix in the query excludes their streams.
         `last` limits the result to so many of the last events, oldest first, and the earlier ones are not read. With
         `allow_deleted=False`, trimmed events raise `IncompleteHistory`, as in `decide`."""
@@ -308,10 +308,10 @@ class SierraDB:
         self, key: str, query: Query, events: Sequence[New], start: int = 0, *, strict: bool | None = None
     ) -> Appended:
         """`commit` with a condition: raises `Matched` if `find(key, query, start)` would find an event. The condition
-        sees no other partition than that of `key`, and each stream id must have its hash tag.
+        sees no other partition than that of `key`, and each stream id must contain that key.
 
-        The server checks that the condition can see its own rule: the key is a hash tag, the query has prefixes with
-        that hash tag, and one of the events matches the query. `strict=False` switches that check off, for a rule
+        The server checks that the condition can see its own rule: the key is in braces, the query has prefixes with
+        that key, and one of the events matches the query. `strict=False` switches that check off, for a rule
         that is about other events, such as "ship unless cancelled"."""
         events = listed(events)
         with self._commands.spans.around("append", events[0].stream):

@@ -86,6 +86,6 @@ def partition_key_of(stream: str, key: Key) -> str:
 
 
 def _key_of(stream: str) -> str:
-    """The partition key that a stream id gives: the version 5 UUID of its hash tag, or of the whole id."""
+    """The partition key that a stream id gives: the version 5 UUID of its key in braces, or of the whole id."""
     digest = hashlib.sha1(_NAMESPACE + hash_tag(stream).encode(), usedforsecurity=False).digest()
     return uuid_of(digest[:16], version=5)

@@ -9,7 +9,7 @@ from ._events import SierraError, hash_tag, lacks_zone
 
 VERDICT = "INVALIDARG STRICT: "  # then a cause without user data, a semicolon, and the remedy
 _DAY = 86400  # seconds
-# What the four languages print for a missing value: as a hash tag, or as the last part of a stream id or a tag.
+# What the four languages print for a missing value: as a key in braces, or as the last part of a stream id or a tag.
 _MISSING = re.compile(r"\{(undefined|null|None|<nil>)\}|[-:=](undefined|null|None|<nil>)\Z")
 log = logging.getLogger("sierradb")
 
@@ -45,7 +45,7 @@ class Strictness:
                 self.suspect(f"a * is no wildcard in a prefix; leave it out of {prefix!r}", strict)
 
     def check_prefix_list(self, prefixes: Sequence[object], strict: bool | None) -> None:
-        """Takes the prefixes of a filter. A comma in a hash tag is not meant to separate them."""
+        """Takes the prefixes of a filter. A comma in a key in braces is not meant to separate them."""
         prefix = prefixes[0] if len(prefixes) == 1 else None
         if isinstance(prefix, str) and "," in prefix.replace("{" + hash_tag(prefix) + "}", "", 1):
             remedy = f"{prefix!r} is one prefix: give each by itself, as in Query(prefixes=[...])"
@@ -75,7 +75,7 @@ class Strictness:
         """A search finds nothing under a prefix that does not go with its key."""
         home = _home_of(key)
         if home is not None and home in prefixes:
-            self.suspect(f"a prefix lacks the braces of the key's hash tag; write {{{home}}} for {home}", strict)
+            self.suspect(f"a prefix lacks the braces of the key; write {{{home}}} for {home}", strict)
         self.check_hash_tags(key, prefixes, strict)
 
     def check_hash_tags(self, key: str, prefixes: Iterable[object], strict: bool | None) -> None:
@@ -83,7 +83,7 @@ class Strictness:
         home = _home_of(key)
         for prefix in prefixes:
             if home is not None and isinstance(prefix, str) and hash_tag(prefix) not in (prefix, home):
-                cause = "a prefix has another hash tag than the key, and only the partition of the key is read"
+                cause = "a prefix has another key in braces than the call, and only one partition is read"
                 self.suspect(f"{cause}; correct the key {key!r} or the prefix {prefix!r}", strict)
 
     def check_stream_ids(self, ids: Iterable[object], strict: bool | None) -> None:
@@ -119,7 +119,7 @@ class Strictness:
 
 
 def _home_of(key: str) -> str | None:
-    """The hash tag of a key in braces. Any other key may hold streams with any id."""
+    """The text in the braces of a key. Any other key may hold streams with any id."""
     return hash_tag(key[1:].removesuffix("}")) if key.startswith("{") else None
 
 

@@ -10,7 +10,7 @@ import sierradb.client.EventType;
 /** The event types, and the streams that they go to. */
 final class Events {
     static final String COURSE = "course-";
-    // This is a hash tag: all customers share a partition, so one decision sees all addresses.
+    // This is a key in braces: all customers share a partition, so one decision sees all addresses.
     static final String CUSTOMERS = "{customers}";
     static final String CUSTOMER = CUSTOMERS + "customer-";
     static final String DEPARTURE = "departure-";

@@ -17,7 +17,7 @@ final class Mistakes {
     private static final int CAUSES_MAX = 100;
     private static final int REQUESTS_MAX = 1000;
     private static final int STREAMS_MAX = 1000;
-    // What the languages of the clients print for a missing value: as a hash tag, or as the last part of a text.
+    // What the languages of the clients print for a missing value: as a key in braces, or as the last part of a text.
     private static final Pattern MISSING =
             Pattern.compile("\\{(undefined|null|None|<nil>)}|[-:=](undefined|null|None|<nil>)\\z");
 

@@ -22,13 +22,13 @@ public final class Partition {
         return new Partition(key.toString(), false);
     }
 
-    /** Returns the partition of a stream id, or of a hash tag such as <code>{school}</code>. */
+    /** Returns the partition of a stream id, or of a key in braces such as <code>{school}</code>. */
     public static Partition ofStream(String stream) {
         return new Partition(StreamId.of(stream).withKey().partitionKey().toString(), true);
     }
 
     /**
-     * Returns whether the program may expect streams with the hash tag of a prefix here. An explicit key may hold
+     * Returns whether the program may expect streams with the key in braces of a prefix here. An explicit key may hold
      * streams with any id, and an id may come from a loop over all partitions.
      */
     boolean mayHold(String prefix) {

@@ -152,11 +152,11 @@ public record Query(List<String> prefixes, List<Item> items) {
                 .filter(prefix -> !partitions.isEmpty() && HASH_TAG.matcher(prefix).find())
                 .filter(prefix -> partitions.stream().noneMatch(partition -> partition.mayHold(prefix)))
                 .findFirst()
-                .map(prefix -> "a prefix has another hash tag than the key, and only the partition of the key is "
+                .map(prefix -> "a prefix has another key in braces than the call, and only one partition is "
                         + "read; correct the key or the prefix \"" + prefix + "\"");
     }
 
-    /** A comma in a hash tag is not meant to separate prefixes. */
+    /** A comma in a key in braces is not meant to separate prefixes. */
     static Optional<String> mistakeInPrefixes(List<String> prefixes) {
         if (prefixes.size() != 1 || !HASH_TAG.matcher(prefixes.get(0)).replaceFirst("$1").contains(",")) {
             return Optional.empty();

@@ -33,7 +33,7 @@ final class Route {
         }
     }
 
-    /** Returns the default partition key of a stream: the version 5 UUID of its hash tag, or else of its id. */
+    /** Returns the default partition key of a stream: the version 5 UUID of its key in braces, or else of its id. */
     static UUID keyOf(String stream) {
         String name = hashTag(stream).orElse(stream);
         MessageDigest sha1 = sha1();

@@ -83,7 +83,7 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
 
     /**
      * Appends all events or none. When it returns, they are on disk, and every later read sees them. Their streams must
-     * share a partition key, as <code>order-{9}</code> and <code>invoice-{9}</code> do by their hash tag.
+     * share a partition key, as <code>order-{9}</code> and <code>invoice-{9}</code> do by their key in braces.
      *
      * @throws WrongVersionException if a stream does not have the expected version
      * @throws UnknownOutcomeException if the events may have been stored; after any other error they were not
@@ -321,7 +321,7 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
      * Returns the events that match a query in the partition of a key. Other keys share that partition, so give the
      * query a prefix to leave their streams out.
      *
-     * @param key a hash tag such as <code>{school}</code>, or a UUID
+     * @param key a key in braces such as <code>{school}</code>, or a UUID
      * @param from the sequence at which the search starts
      * @param limit the most events to return; with fewer, the search has reached the end of the partition
      */
@@ -345,7 +345,7 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
 
     /**
      * Appends events unless an event from a sequence on matches a query. The condition sees only the partition of the
-     * key, and each stream id must have that key's hash tag. If the condition can't see the events of its own rule,
+     * key, and each stream id must contain that key. If the condition can't see the events of its own rule,
      * the call fails with {@code INVALIDARG}. {@link Strictness#LENIENT} turns that check off.
      *
      * @param from the {@link Found#nextSequence()} of the search on which the events depend, or 0

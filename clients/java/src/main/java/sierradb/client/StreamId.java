@@ -39,7 +39,7 @@ public record StreamId(String id, UUID partitionKey) {
         return new Command(name, id).add(arguments).option("PARTITION_KEY", partitionKey);
     }
 
-    /** Returns the stream with the key that its events have: by default the version 5 UUID of its hash tag or id. */
+    /** Returns the stream with the key of its events: by default the version 5 UUID of its key in braces or id. */
     StreamId withKey() {
         return partitionKey == null ? new StreamId(id, Route.keyOf(id)) : this;
     }

@@ -137,8 +137,8 @@ class StrictTest {
         try (Servers server = new Servers(dir); SierraDB db = server.connect()) {
             db.append(SOLD);
             Partition other = Partition.ofStream("{t}");
-            assertFails("another hash tag", () -> streams(db, Selection.partitions(other).prefixes("{s}")));
-            assertFails("another hash tag", () -> db.readPartition(other, Range.all(), SEAT));
+            assertFails("another key in braces", () -> streams(db, Selection.partitions(other).prefixes("{s}")));
+            assertFails("another key in braces", () -> db.readPartition(other, Range.all(), SEAT));
             assertEquals(List.of("{s}log"),
                     streams(db, Selection.partitions(other, Partition.ofStream("s")).prefixes("{s}")));
             assertDoesNotThrow(() -> streams(db, Selection.partitions(Partition.of(3)).prefixes("{s}")));
