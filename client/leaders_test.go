@@ -35,6 +35,7 @@ type pair struct {
 	refusesDial bool // node 0 takes no further connection
 	onlyReads   bool // the client routes no appends
 	isMirrored  bool // node 0 has a replica of both buckets
+	isMoving    bool // the cluster is not settled
 	options     func(*client.Options)
 	dialFault   error // of node 1
 	dials       int   // of node 1
@@ -151,7 +152,11 @@ func (p *pair) state() string {
 		buckets = append(buckets, fields("bucket", i, "state", "ok", "leader", i, "leader_ms", 1, "term", 1, "reason", "",
 			"replicas", replicas, "zone_at_risk", "", "move", nil))
 	}
-	return fields("node", 0, "nodes", nodes, "buckets", buckets, "factor", 1, "settled", 1, "waiting", []string{})
+	settled := 1
+	if p.isMoving {
+		settled = 0
+	}
+	return fields("node", 0, "nodes", nodes, "buckets", buckets, "factor", 1, "settled", settled, "waiting", []string{})
 }
 
 func (p *pair) answer(index int, c *fakeConn, cmd []string) string {

@@ -106,6 +106,18 @@ func TestRoutedReads_StayQuiet(t *testing.T) {
 	}
 }
 
+// The first nodes of a new cluster have all buckets only until the replicas have moved.
+func TestRoutedReads_BeginSoonAfterTheReplicasHaveMoved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := readingPair(t, func(p *pair) { p.isMirrored, p.isMoving = true, true })
+		p.locked(func() { p.isMirrored, p.isMoving = false, false })
+		p.scanFor(3 * time.Second)
+		if p.count(1, "EREAD") == 0 {
+			t.Error("the leader has got no read")
+		}
+	})
+}
+
 func TestRoutedReads_EndWhenTheUsualNodeChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := readingPair(t, func(*pair) {})

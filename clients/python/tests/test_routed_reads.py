@@ -48,6 +48,7 @@ class Node(Mock):
         self.index, self.pair, self.id, self.reported = index, pair, f"node-{index}", self.address
         self.version = "0.12.0"
         self.refusal: bytes | None = None
+        self.is_settled = True  # before that, each node has both buckets
         self.commands: list[bytes] = []
 
     def reply(self, words: list[bytes]) -> bytes:
@@ -63,11 +64,18 @@ class Node(Mock):
     def state(self) -> dict[str, Any]:
         of_node = "state role version up_ms heard_ms reason leads copies bytes free_bytes"
         nodes = [fields(of_node, node=n.index, node_id=f"node-{n.index}", address=n.reported) for n in self.pair]
+        is_settled = self.is_settled
         replicas = [fields("state entries_behind behind_ms", node=n) for n in (0, 1)]
         buckets = [
-            fields("state leader_ms term reason move", bucket=n, leader=n, replicas=[replicas[n]]) for n in (0, 1)
+            fields(
+                "state leader_ms term reason move",
+                bucket=n,
+                leader=n,
+                replicas=[replicas[n]] if is_settled else replicas,
+            )
+            for n in (0, 1)
         ]
-        return fields("factor settled", node=self.index, nodes=nodes, buckets=buckets, waiting=[])
+        return fields("factor", settled=is_settled, node=self.index, nodes=nodes, buckets=buckets, waiting=[])
 
     def count(self, start: bytes) -> int:
         return sum(command.startswith(start) for command in self.commands)
@@ -134,6 +142,18 @@ def test_no_state_is_asked_for(pair: list[Node], connect: Connect, version: str,
     db = connect(pair[0].address, **options)
     assert {db.version(REMOTE) for _ in range(50)} == {0}
     assert pair[0].count(b"ECLUSTER") == 0
+
+
+def test_reads_are_routed_soon_after_the_replicas_have_moved(
+    pair: list[Node], connect: Connect, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(_leaders, "PAUSE_MIN", 0.0)
+    monkeypatch.setattr(_leaders, "PAUSE_MAX", 3600.0)
+    pair[0].is_settled = False
+    db = connect(pair[0].address)
+    wait_for(lambda: db.version(REMOTE) == 0 and pair[0].count(b"ECLUSTER") > 1)
+    pair[0].is_settled = True
+    routing(db)
 
 
 @pytest.mark.parametrize(("refusal", "later"), [(b"-TOONEW ask node 0\r\n", 1), (b"-UNAVAILABLE no quorum\r\n", 0)])

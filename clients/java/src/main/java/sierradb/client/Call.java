@@ -156,7 +156,7 @@ final class Call {
      */
     private Optional<Reply> attemptAtLeader(Leaders.Link link) {
         try {
-            return Optional.of(attempt(link, kind != Kind.APPEND, Leaders.PATIENCE_MILLIS));
+            return Optional.of(attempt(link, kind != Kind.APPEND, pool.leaderPatienceMillis()));
         } catch (SierraException e) {
             uncertainAtLeader = sent && UNCERTAIN.contains(e.code());
             if (e.is(INTERRUPTED)) {

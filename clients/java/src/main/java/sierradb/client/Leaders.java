@@ -20,13 +20,6 @@ import java.util.function.Supplier;
  * thread refreshes both while the program is busy, so no call waits for the table or for a node that is out of reach.
  */
 final class Leaders {
-    /** How long a call waits for a leader. A cluster replaces a silent leader in about that time. */
-    static final int PATIENCE_MILLIS = 500;
-
-    // The pause between two refreshes is the shortest while all leaders have links, and the longest while none needs
-    // one. It doubles while a leader is out of reach.
-    private static final int PAUSE_MIN_SECONDS = 2;
-    private static final int PAUSE_MAX_SECONDS = 64;
     private static final int PROBE_MILLIS = 2000;
 
     /**
@@ -47,6 +40,7 @@ final class Leaders {
 
     private final Pool pool;
     private final boolean routesAppends;
+    private final LeaderTimes times;
     private final Ticks ticks = new Ticks();
     private final Map<String, Link> links = new ConcurrentHashMap<>();
     private final AtomicBoolean refreshing = new AtomicBoolean();
@@ -57,8 +51,9 @@ final class Leaders {
     private int pauseSeconds; // owned by the refresh
     private String usualId = ""; // guarded by this
 
-    Leaders(Pool pool, boolean routesAppends) {
+    Leaders(Pool pool, boolean routesAppends, LeaderTimes times) {
         this.pool = pool;
+        this.times = times;
         this.routesAppends = routesAppends;
     }
 
@@ -140,20 +135,20 @@ final class Leaders {
 
     private void refresh() {
         boolean isNeeded = true;
-        pauseSeconds = Math.min(Math.max(2 * pauseSeconds, PAUSE_MIN_SECONDS), PAUSE_MAX_SECONDS);
+        pauseSeconds = Math.min(Math.max(2 * pauseSeconds, times.pauseMinSeconds()), times.pauseMaxSeconds());
         try {
             Survey survey = new Survey();
             List<String> needed = survey.run();
             // The first nodes of a new cluster have all buckets only until the replicas have moved.
             isNeeded = routesAppends || !needed.isEmpty() || !survey.isSettled;
             if (links.keySet().containsAll(needed)) {
-                pauseSeconds = PAUSE_MIN_SECONDS;
+                pauseSeconds = times.pauseMinSeconds();
             }
         } catch (SierraException e) {
             SierraDB.LOG.log(Level.DEBUG, () -> "the leaders are unknown, so calls are forwarded: " + e.getMessage());
             setTable("", Table.EMPTY);
         } finally {
-            refreshAt = Deadline.after(Duration.ofSeconds(isNeeded ? pauseSeconds : PAUSE_MAX_SECONDS));
+            refreshAt = Deadline.after(Duration.ofSeconds(isNeeded ? pauseSeconds : times.pauseMaxSeconds()));
             refreshing.set(false);
         }
     }

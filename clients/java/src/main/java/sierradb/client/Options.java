@@ -31,6 +31,7 @@ public final class Options {
     private ErrorLog errorLog = ErrorLog.WITHOUT_TEXTS;
     private boolean appendToLeaders;
     private boolean routeReads = true;
+    private LeaderTimes leaderTimes = LeaderTimes.DEFAULT;
     private boolean correlationTag;
     private Tracing tracing;
 
@@ -215,6 +216,16 @@ public final class Options {
         return routeReads;
     }
 
+    Options leaderTimes(LeaderTimes times) {
+        Options o = copy();
+        o.leaderTimes = times;
+        return o;
+    }
+
+    LeaderTimes leaderTimes() {
+        return leaderTimes;
+    }
+
     boolean appendsToLeaders() {
         return appendToLeaders;
     }
@@ -265,6 +276,7 @@ public final class Options {
         o.errorLog = errorLog;
         o.appendToLeaders = appendToLeaders;
         o.routeReads = routeReads;
+        o.leaderTimes = leaderTimes;
         o.correlationTag = correlationTag;
         o.tracing = tracing;
         return o;

@@ -74,7 +74,8 @@ final class Pool {
         this.options = options;
         this.mistakes = mistakes;
         this.answered = answered;
-        leaders = shared == null ? new Leaders(this, options.appendsToLeaders()) : shared.leaders;
+        leaders = shared == null
+                ? new Leaders(this, options.appendsToLeaders(), options.leaderTimes()) : shared.leaders;
         this.generation = generation;
         turns = new Semaphore(options.maxConnections(), true);
         hosts.forEach(host -> idle.add(new Idle(Idle.LIFETIME, 1, this::retire)));
@@ -182,6 +183,10 @@ final class Pool {
             return Optional.empty();
         }
         return leaders.linkFor(key).filter(link -> leaders.ticks().askIfNeeded(this));
+    }
+
+    int leaderPatienceMillis() {
+        return options.leaderTimes().patienceMillis();
     }
 
     int nodes() {

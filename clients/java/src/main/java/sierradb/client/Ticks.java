@@ -55,7 +55,7 @@ final class Ticks {
             return true;
         }
         try {
-            if (!asking.tryLock(Leaders.PATIENCE_MILLIS, TimeUnit.MILLISECONDS)) {
+            if (!asking.tryLock(pool.leaderPatienceMillis(), TimeUnit.MILLISECONDS)) {
                 return false;
             }
         } catch (InterruptedException e) {
@@ -79,9 +79,9 @@ final class Ticks {
 
     private void askCurrentNode(Pool pool) {
         long generation = pool.generation();
-        Connection connection = pool.take(generation, Leaders.PATIENCE_MILLIS);
+        Connection connection = pool.take(generation, pool.leaderPatienceMillis());
         try {
-            ask(connection, request(), Leaders.PATIENCE_MILLIS);
+            ask(connection, request(), pool.leaderPatienceMillis());
         } finally {
             pool.giveBack(pool.node(generation), connection);
         }

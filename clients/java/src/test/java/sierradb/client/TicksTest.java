@@ -73,6 +73,19 @@ class TicksTest {
         }
     }
 
+    /** The first nodes of a new cluster have all buckets only until the replicas have moved. */
+    @Test
+    void readsAreRoutedSoonAfterTheReplicasHaveMoved() throws IOException, InterruptedException {
+        try (Pair pair = new Pair(false, 0)) {
+            pair.isMirrored = true;
+            pair.isMoving = true;
+            Servers.waitFor(() -> pair.db.version(streamIn(1)).isPresent() && pair.count(0, "ECLUSTER") > 1);
+            pair.isMirrored = false;
+            pair.isMoving = false;
+            Servers.waitFor(() -> pair.db.version(streamIn(1)).isPresent() && pair.count(1, "ESVER") > 0);
+        }
+    }
+
     /** A leader refuses events that are too new only in a read from a version. */
     @Test
     void aSearchByTimeStaysAtTheUsualNode() throws IOException, InterruptedException {
@@ -166,6 +179,7 @@ class TicksTest {
         private long effect;
         private volatile boolean isFull; // node 0 closes each connection
         private volatile boolean isMirrored; // node 0 has a replica of both buckets
+        private volatile boolean isMoving; // the cluster is not settled
         private volatile boolean isImpostor; // node 1 belongs to another store
 
         Pair() throws IOException {
@@ -173,6 +187,11 @@ class TicksTest {
         }
 
         Pair(boolean routesAppends) throws IOException {
+            this(routesAppends, LeaderTimes.DEFAULT.pauseMinSeconds());
+        }
+
+        /** The client gives up no leader for being slow, and its longest pause outlasts the test. */
+        Pair(boolean routesAppends, int pauseMinSeconds) throws IOException {
             for (int node : List.of(0, 1)) {
                 Map<String, Object> hello = FakeNode.hello("0.12.0", id(node));
                 nodes.add(new Listener(socket -> {
@@ -184,7 +203,8 @@ class TicksTest {
                     }
                 }));
             }
-            Options options = Options.defaults().patience(Servers.LONG).appendToLeaders(routesAppends);
+            Options options = Options.defaults().patience(Servers.LONG).appendToLeaders(routesAppends)
+                    .leaderTimes(new LeaderTimes((int) Servers.LONG.toMillis(), pauseMinSeconds, 3600));
             db = SierraDB.connect(nodes.get(0).address(), options);
         }
 
@@ -245,7 +265,7 @@ class TicksTest {
         }
 
         private Map<String, Object> state() {
-            return Map.of("node", 0, "factor", 1, "settled", 1, "waiting", List.of(),
+            return Map.of("node", 0, "factor", 1, "settled", isMoving ? 0 : 1, "waiting", List.of(),
                     "nodes", Stream.of(0, 1).map(i -> Map.of("node", i, "state", "up", "node_id", id(i),
                             "address", nodes.get(i).address(), "leads", 1, "role", "active", "copies", 1, "bytes", 0))
                             .toList(),
