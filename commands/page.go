@@ -26,6 +26,7 @@ type Page struct {
 	dealt       *event.Dealt // of a consumer group: the receipt that goes with the next event
 	packed      packing
 	withTrimmed bool // the reply may have the field trimmed
+	nextMax     int  // the most bytes that the field next takes, which only a list of deleted events has
 
 	hooks actor.Hooks // those of the session, which would cost a call for each event
 }
@@ -44,7 +45,7 @@ const (
 func (b *Page) Begin(c *Call) {
 	*b = Page{
 		c: c, streams: b.streams, pull: b.pull, position: b.position, dealt: b.dealt, packed: b.packed,
-		withTrimmed: b.withTrimmed, hooks: c.Env().Hooks,
+		withTrimmed: b.withTrimmed, nextMax: b.nextMax, hooks: c.Env().Hooks,
 	}
 	b.packed.drop(c.Env())
 	var room [headRoom]byte
@@ -160,6 +161,10 @@ func (b *Page) End(q *event.Query) {
 	if q.Trimmed != "" {
 		pairs++
 	}
+	hasNext := q.Deleted != nil && q.More
+	if hasNext {
+		pairs++
+	}
 	if q.Pull != nil && q.Limit > 0 {
 		c.session.NotePage(q.Pull, b.events, b.first, q.More || b.cutByBytes)
 	}
@@ -190,6 +195,9 @@ func (b *Page) End(q *event.Query) {
 	if q.Trimmed != "" {
 		c.state.Buf = resp3.AppendBulkString(resp3.AppendSimple(c.state.Buf, "trimmed"), q.Trimmed)
 	}
+	if hasNext {
+		c.state.Buf = resp3.AppendBulkString(resp3.AppendSimple(c.state.Buf, "next"), nextPageText(q.Deleted))
+	}
 	if resumes {
 		c.state.Buf = appendLost(c.state.Buf, c.state.Proto, q.Pull.Lost)
 	}
@@ -213,7 +221,7 @@ func (b *Page) tailSize() int {
 	if b.withTrimmed {
 		return len("+trimmed\r\n$255\r\n\r\n") + event.StreamMax + b.lostSize()
 	}
-	return b.lostSize()
+	return b.lostSize() + b.nextMax
 }
 
 // lostSize returns the most bytes that the field lost takes in the reply.

@@ -31,7 +31,7 @@ func (c *talker) appendMany(stream, name string) {
 // compact returns once all deleted content has left the segments and the index.
 func (c *talker) compact() {
 	c.t.Helper()
-	end := textOf(c.want("", "EPREAD * FROM LATEST COUNT 0"), "position")
+	end := c.endPosition()
 	for {
 		if done, _ := c.want("", "EDELETED "+end+" NOW").Get("done"); done.Int == 1 {
 			return

@@ -124,7 +124,7 @@ func (r *Result) Scripted() *plan.Plan {
 	p.Knobs.MalformedOneIn = 0
 	p.Knobs.Retries = 0
 	for _, req := range r.world.History {
-		if req.Client >= p.Knobs.Clients || req.AfterHealing {
+		if req.Client >= p.Knobs.Clients || req.AfterHealing || req.Listing != nil { // its position differs from run to run
 			continue
 		}
 		line := plan.Request{Client: req.Client, At: min(req.CallAt, plan.WorkPhase), Bad: req.Bad, Args: req.Args}

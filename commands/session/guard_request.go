@@ -38,6 +38,8 @@ func wrongShape(q *event.Query) string {
 		return "has a Filter, which only scans of a partition, ascending scans of a stream and PullEvents support"
 	case q.WithTrimmed.IsAsked && (!follows || q.Kind == event.ScanStream):
 		return "has WithTrimmed, which only ascending scans of a partition and PullEvents support"
+	case q.Deleted != nil && q.Kind != event.ListStreams:
+		return "has Deleted, which only ListStreams supports"
 	case (q.Group != nil) != (q.Kind == event.UseGroup):
 		return "must have a Group if its Kind is UseGroup, and none otherwise"
 	case q.Pull != nil && q.Kind != event.PullEvents && q.Kind != event.UseGroup:
@@ -130,6 +132,8 @@ func (s *Session) wrongValue(r *request) error {
 	switch q.Kind {
 	case event.PullEvents:
 		return s.wrongPull(q.Pull)
+	case event.ListStreams:
+		return guard.CheckDeletedListing(q.Deleted, s.store.Info().Cluster, s.store.Info().Buckets)
 	case event.Delete:
 		return s.wrongDeletion(q)
 	case event.UseGroup:

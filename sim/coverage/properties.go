@@ -36,6 +36,7 @@ var properties = []Property{
 		"No read gets what was deleted before it began, and no subscriber what its replica knows to be deleted."},
 	{"D11 dry run", "EKEEP DRYRUN counts exactly what its policy would delete, and names the policies that overrule it."},
 	{"D11 kept", "Only events that were deleted lose their content, in replies, on any replica and in backups."},
+	{"D11 listed", "ESTREAMS with DELETED names only deleted events, and all that were deleted behind its position."},
 	{"D11 liveness", "When everything has healed, rules delete what they should, and all nodes get done with a deletion."},
 	{"D11 reported", "With WITHTRIMMED, a page reports a stream if and only if it passes over a trim that counts."},
 	{"D11 snapshots", "An erasure leaves no snapshot of its stream, and one expires only after its events."},

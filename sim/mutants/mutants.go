@@ -39,7 +39,7 @@ var groups = []string{
 	"position", "order", "retry", "conditions", "memory", "deletion", "clock", "tools", "users", "groups", "journal",
 	"limits", "flow",
 	"loops", "power", "restore", "split", "proofs", "archive", "histories", "erasure", "idle", "rebuild", "copies",
-	"snapshots", "trimmed", "jobs", "other",
+	"snapshots", "trimmed", "listed", "jobs", "other",
 }
 
 // Bug is a planted bug.

@@ -1,7 +1,6 @@
 package router
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,8 +10,6 @@ import (
 	"sierradb/internal/base/logpoint"
 	"sierradb/internal/base/split"
 	"sierradb/node/internal/await"
-	"sierradb/node/replica"
-	"sierradb/vfs"
 )
 
 // A position from before a split is translated by ordinary reads (decision 0292). The outline of an old log names the
@@ -158,42 +155,3 @@ func (r *Router) ownEvent(stream string, version int) event.Selection {
 
 var errLacksEvent = fmt.Errorf("%w: it is from before the buckets were split, and the store has lost events of that "+
 	"time: rebuild the read model with FROM 0", event.ErrWrongPosition)
-
-// readOne returns the place of the event at s.From and, if s names a stream, a copy of its payload.
-func (r *Router) readOne(k *await.Task, b event.BucketID, s event.Selection) (event.Place, []byte, error) {
-	s.To, s.Limit = s.From, 1
-	for {
-		l := r.awaitLookup(k, s, b)
-		if l.Err != nil || len(l.Positions) == 0 {
-			return event.Place{}, nil, cmp.Or(l.Err, l.EndLost, errLacksEvent)
-		}
-		at, payload, err := r.readLookedUp(l)
-		if errors.Is(err, vfs.ErrClosed) { // the file was replaced, and the next lookup finds the new file
-			continue
-		}
-		if err != nil {
-			replica.ReportUnreadable(k.Env, b, err)
-		}
-		return at, payload, err
-	}
-}
-
-func (r *Router) readLookedUp(l *replica.Lookup) (_ event.Place, payload []byte, _ error) {
-	r.beginReading()
-	defer r.endReading()
-	r.cursor.Plan(l.Positions)
-	var ev event.Event
-	pos := l.Positions[0]
-	if err := r.cursor.Event(pos, &ev); err != nil {
-		return event.Place{}, nil, err
-	}
-	source := event.Source{Partition: l.Partition}
-	if l.Kind == event.ScanStream {
-		source.Stream = &l.Stream
-		payload = slices.Clone(ev.Payload)
-	}
-	if !source.Has(&ev, l.From) { // a disk may return another sector
-		return event.Place{}, nil, pos.Misplaced()
-	}
-	return pos.Place(r.cursor.CRC()), payload, nil
-}

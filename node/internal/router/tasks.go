@@ -9,7 +9,7 @@ import (
 	"sierradb/node/replica"
 )
 
-// tasks is the part of a router that runs deletions and the operators' commands for groups.
+// tasks is the part of a router that runs deletions, their listings, and the operators' commands for groups.
 type tasks struct {
 	awaited   []awaited
 	completed *event.Query // by the task that has just been resumed; a task that never waited could not return it

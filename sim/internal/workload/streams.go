@@ -28,6 +28,10 @@ var estreamsWork = &world.Workload{
 			s.Prefix = name[:g.Intn(len(name)+1)]
 			args = append(args, world.Argv("PREFIX", s.Prefix)...)
 		}
+		if proofs := g.World.Proofs; len(proofs) > 0 && g.Chance(1, 3) {
+			since := world.Choose(g.Rand, proofs...).Position
+			return g.World.AskDeleted(since, s.Prefix, world.Choose(g.Rand, 1, 3, 1000))
+		}
 		if g.Chance(1, 2) {
 			name, _ := streamToRead(g)
 			s.Stream = event.StreamKey{ID: name.ID, Key: uuid.Max}
@@ -44,7 +48,7 @@ var estreamsWork = &world.Workload{
 	Bad: func(g *world.Gen) [][]byte {
 		return world.Choose(g.Rand, world.Argv("ESTREAMS", "x"), world.Argv("ESTREAMS", "AFTER"),
 			world.Argv("ESTREAMS", "AFTER", ""),
-			world.Argv("ESTREAMS", "COUNT", "x"),
+			world.Argv("ESTREAMS", "COUNT", "x"), world.Argv("ESTREAMS", "DELETED", "x"),
 			world.Argv("ESTREAMS", "PARTITION_KEY", explicitKey(g).String()),
 			world.Argv("ESTREAMS", "PREFIX", "a", "PREFIX", "b"))
 	},
@@ -80,6 +84,9 @@ func compareStreams(a, b event.StreamKey) int {
 // checkStreams checks ESTREAMS: it shows each stream that there was, in order, and its last version at some point
 // between call and return. The buckets answer one by one.
 func checkStreams(w *world.World, req *world.Request) *model.Violation {
+	if req.Listing != nil {
+		return w.Checkers.Positions.CheckListing(req)
+	}
 	if v := world.WantMap(req, &req.Reply, 2); v != nil {
 		return v
 	}

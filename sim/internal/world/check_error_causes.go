@@ -103,7 +103,7 @@ func (ec *errorCauses) corruptionExplains(req *Request) bool {
 		return true
 	case req.Append != nil:
 		return ec.logIsCorrupt(req) // a retry reads its original
-	case req.Deletion != nil:
+	case req.Deletion != nil || req.Listing != nil:
 		return ec.logIsCorrupt(req) || m.Checkers.Ranges.hasCorruptRangesFor(req)
 	case req.Sub != nil && req.Sub.since != 0 && req.Sub.State == subRefused && ec.logIsCorrupt(req):
 		return true // the search for the time reads entries all over the log

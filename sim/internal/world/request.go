@@ -30,6 +30,7 @@ type Request struct {
 	lag          clockLag         // of an append or ETICK: that of its node when it was sent
 	Selection    event.Selection  // of a read
 	Deletion     *model.Deletion
+	Listing      *Listing // of ESTREAMS with DELETED
 	tickUse
 
 	Call, Return     uint64 // steps
