@@ -31,7 +31,7 @@ var runners = map[string][]runner{
 	"guides/embedding.md": {runBy(".ci/install", "go mod init")},
 	"guides/import-export.md": {
 		runBy(e2e+"clients/guides_test.go", "> events.jsonl", "sierradb import", "gaps", "> rest.jsonl",
-			"deleted.ids", "new:9090 rest.jsonl"),
+			"> deleted.jsonl", "new:9090 rest.jsonl"),
 		runBy("clients/python/tests/test_changes.py", "renamed.jsonl"),
 		runBy(e2e+"clients/analysts_test.go", "## Events for analysts"),
 	},

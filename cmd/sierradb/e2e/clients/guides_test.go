@@ -112,16 +112,16 @@ func TestImportGuide(t *testing.T) {
 	run := func(text string) string { return sh.Run(t, addresses.Replace(e2e.StepWith(t, steps, text).Script)) }
 	const id = "3f2b8c1e-5d0b-4a53-9f0e-2f1d6a7b9c44"
 	old := e2e.Dial(t, from.Addr)
-	old.Must(t, "EAPPEND", "order-1", "Placed", "EVENT_ID", id)
-	old.Must(t, "EAPPEND", "order-1", "Paid")
+	old.Must(t, "EAPPEND", "order-1", "Placed")
+	old.Must(t, "EAPPEND", "order-1", "Paid", "EVENT_ID", id)
 	run("> events.jsonl")
 	run("sierradb import")
 	old.Must(t, "ETRIM", "order-1", "MAXLEN", "1")
 	old.Must(t, "EAPPEND", "order-1", "Shipped")
 	run("> rest.jsonl")
-	run("deleted.ids")
-	if got := sh.Run(t, "cat deleted.ids\n"); got != id+"\torder-1\n" {
-		t.Errorf("the events to delete are %q", got)
+	run("> deleted.jsonl")
+	if got := sh.Run(t, "jq -r '.stream, .before' deleted.jsonl\n"); got != "order-1\n"+id+"\n" {
+		t.Errorf("the deletions to repeat are %q", got)
 	}
 	target := e2e.Dial(t, to.Addr)
 	target.Must(t, "ETRIM", "order-1", "MAXLEN", "1")

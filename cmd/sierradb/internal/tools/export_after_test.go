@@ -7,6 +7,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/core/route"
 	"sierradb/node"
 )
 
@@ -29,15 +31,13 @@ func exportedAfter(t *testing.T, addr string, earlier []string, flags ...string)
 	return exportedWithFrame(t, addr, append(flags, "--after", "earlier.jsonl")...)
 }
 
-// deletedIn returns the events that an export lists as deleted.
-func deletedIn(lines []string) (ids []uuid.UUID) {
+// deletedIn returns the deletions that an export lists.
+func deletedIn(lines []string) (deleted []deletedRef) {
 	for _, line := range lines {
 		l, _ := parseFrameLine([]byte(line), io.EOF)
-		for _, e := range l.Deleted {
-			ids = append(ids, e.ID)
-		}
+		deleted = append(deleted, l.Deleted...)
 	}
-	return ids
+	return deleted
 }
 
 func TestExportAfter_PiecesMakeTheWhole(t *testing.T) {
@@ -46,14 +46,11 @@ func TestExportAfter_PiecesMakeTheWhole(t *testing.T) {
 		random := rand.New(rand.NewPCG(uint64(seed), 0))
 		source, target := serving(t, node.Options{Buckets: 4}), serving(t, node.Options{Buckets: 2})
 		pieces := exportedWithFrame(t, source, flags...)
-		for round, transactions := range []int{9, 0, 1, 9} {
+		for _, transactions := range []int{9, 0, 1, 9} {
 			for range transactions {
 				key := fmt.Sprintf("{k%d}", random.IntN(5))
 				due := 1900000000000 + random.IntN(1000)
 				do(t, source, "EMAPPEND", key, key+"a", "Planned", "DUE", due, key+"b", "Noted")
-			}
-			if round == 3 {
-				flags = append(flags, "--no-deletions")
 			}
 			piece := exportedAfter(t, source, pieces, flags...)
 			want := fmt.Sprint(len(piece)-2, " events appended and 0 already there")
@@ -67,7 +64,7 @@ func TestExportAfter_PiecesMakeTheWhole(t *testing.T) {
 			}
 			return lines
 		}
-		if got, want := events(target), events(source, flags[:len(flags)-1]...); !slices.Equal(got, want) ||
+		if got, want := events(target), events(source, flags...); !slices.Equal(got, want) ||
 			!strings.Contains(got[0], `"due"`) {
 			t.Errorf("the target has %q, want %q", got, want)
 		}
@@ -100,11 +97,12 @@ func TestImport_RefusesAPieceWithoutTheEarlierOnes(t *testing.T) {
 func TestExportAfter_ListsDeletions(t *testing.T) {
 	for name, c := range map[string]struct {
 		deletion []any
-		want     []uuid.UUID
+		want     deletedRef
+		refused  uuid.UUID
 	}{
-		"trimmed":      {[]any{"ETRIM", "customer", "MAXLEN", 2}, []uuid.UUID{movedID(0)}},
-		"erased":       {[]any{"EERASE", movedID(2)}, []uuid.UUID{movedID(2)}},
-		"whole stream": {[]any{"ETRIM", "customer", "MAXLEN", 0}, []uuid.UUID{movedID(0), movedID(1), movedID(2)}},
+		"trimmed":      {[]any{"ETRIM", "customer", "MAXLEN", 2}, deletedRef{Before: new(movedID(1))}, movedID(0)},
+		"erased":       {[]any{"EERASE", movedID(2)}, deletedRef{ID: new(movedID(2))}, movedID(2)},
+		"whole stream": {[]any{"ETRIM", "customer", "MAXLEN", 0}, deletedRef{}, movedID(0)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Chdir(t.TempDir())
@@ -112,16 +110,16 @@ func TestExportAfter_ListsDeletions(t *testing.T) {
 			first := exportedWithFrame(t, source)
 			do(t, source, c.deletion...)
 			do(t, source, "EAPPEND", "other", "Made")
-			if got := deletedIn(exportedAfter(t, source, first, "--no-deletions")); got != nil {
-				t.Errorf("--no-deletions lists %v", got)
-			}
 			second := exportedAfter(t, source, first)
-			if got := deletedIn(second); !slices.Equal(got, c.want) {
+			c.want.Stream, c.want.Key = "customer", route.HomeOf("customer")
+			if got := deletedIn(second); !reflect.DeepEqual(got, []deletedRef{c.want}) {
 				t.Errorf("the export lists %v, want %v", got, c.want)
 			}
-			importLines(t, target, second, cmdline.ExitError, "the source has deleted event "+c.want[0].String())
+			importLines(t, target, second, cmdline.ExitError, "the source has deleted event "+c.refused.String())
 			do(t, target, c.deletion...)
 			importLines(t, target, second, cmdline.ExitOK, "1 event appended")
+			do(t, target, "ETRIM", "customer", "MAXLEN", 1) // the target may delete more than the source
+			importLines(t, target, second, cmdline.ExitOK, "0 events appended", "--accept-gaps")
 		})
 	}
 }
@@ -148,16 +146,12 @@ func TestExportAfter_ChecksTheEarlierFile(t *testing.T) {
 		wantStderr(t, code, want, append([]string{"export", "-a", source, "--after", "earlier.jsonl"}, flags...)...)
 	}
 	f(cmdline.ExitError, "is truncated after 3 events", first[:4])
-	f(cmdline.ExitError, "was written with 3 events, but has 2", slices.Concat(first[:2], first[3:]))
 	f(cmdline.ExitError, "does not say where it ends", first[1:4])
 	f(cmdline.ExitError, "does not say where it ends", exportedWithFrame(t, source, "--events", "Moved"))
 	f(cmdline.ExitError, "give both the same filter", first, "--prefix", "c")
 	f(cmdline.ExitError, "another store or a restored one", exportedWithFrame(t, servingCustomer(t)))
-	f(cmdline.ExitError, "join all earlier exports", exportedAfter(t, source, first))
-	f(cmdline.ExitError, "join all earlier exports", slices.Concat(first, first))
-	f(cmdline.ExitOK, "", exportedAfter(t, source, first), "--no-deletions")
+	f(cmdline.ExitOK, "", first[len(first)-1:]) // it reads only the end line
 	f(cmdline.ExitUsage, "leave out --rows, --plain", first, "--plain")
-	wantStderr(t, cmdline.ExitUsage, "add --after FILE", "export", "--no-deletions")
 
 	var packed bytes.Buffer
 	zip := gzip.NewWriter(&packed)

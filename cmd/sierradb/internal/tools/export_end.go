@@ -19,7 +19,8 @@ type boundedReader struct {
 	db         *client.Client
 	filter     *filterFlags
 	partitions int
-	ends       []event.Place // by bucket
+	began      string        // the position of the store's end at the start
+	ends       []event.Place // the same by bucket
 	reached    string        // the position behind the events that pages has last returned
 }
 
@@ -39,7 +40,7 @@ func newBoundedReader(ctx context.Context, db *client.Client, filter *filterFlag
 		return nil, err
 	}
 	ends, err := event.PlacesOf(end)
-	return &boundedReader{db: db, filter: filter, partitions: node.Partitions, ends: ends}, err
+	return &boundedReader{db: db, filter: filter, partitions: node.Partitions, began: end, ends: ends}, err
 }
 
 func (r *boundedReader) placesOf(position string) ([]event.Place, error) {

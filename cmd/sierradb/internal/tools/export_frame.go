@@ -31,7 +31,7 @@ const (
 // A frameLine is a line of a framed export that is no event. It has one of the fields.
 type frameLine struct {
 	Export  *frameHeader `json:"export,omitempty"`
-	Deleted []eventRef   `json:"deleted,omitempty"` // some events of the earlier export; such lines follow the header
+	Deleted []deletedRef `json:"deleted,omitempty"` // since the first export; such lines follow the header
 	End     *frameEnd    `json:"end,omitempty"`
 }
 
@@ -49,6 +49,7 @@ type frameEnd struct {
 
 	// An export of whole streams has the fields for --after.
 	Position string    `json:"position,omitempty"`
+	Began    string    `json:"began,omitempty"` // the store's end when the first export began, for the deletions since
 	Filter   string    `json:"filter,omitempty"`
 	Last     *eventRef `json:"last,omitempty"` // the last event of this export or, if it has none, of an earlier one
 }
@@ -60,15 +61,15 @@ type eventRef struct {
 	ID     uuid.UUID `json:"id"`
 }
 
-// deletedPerLine is how many deleted events a line lists at most.
+// deletedPerLine is how many deletions a line lists at most.
 const deletedPerLine = 1000
 
 // headerStart is how the header line begins.
 const headerStart = `{"export":`
 
-// writeHeader writes the header line, and the lines of the deleted events. It writes the start before it checks the
+// writeHeader writes the header line, and the lines of the deletions. It writes the start before it checks the
 // events, so that no interruption leaves a file that looks like that of an empty store.
-func writeHeader(w io.Writer, h frameHeader, check func() (gapList, []eventRef, error)) (gapList, error) {
+func writeHeader(w io.Writer, h frameHeader, check func() (gapList, []deletedRef, error)) (gapList, error) {
 	if _, err := io.WriteString(w, headerStart); err != nil {
 		return gapList{}, err
 	}

@@ -89,6 +89,18 @@ func (f *gapFinder) take(e *client.Event) {
 	if !e.IsErased() && (e.Version == next || isSnapshot(e)) {
 		return
 	}
+	f.note(e)
+}
+
+// knows says whether take has got an event of a stream.
+func (f *gapFinder) knows(stream string, key uuid.UUID) bool {
+	_, isKnown := f.next[f.hash(stream, key)]
+	return isKnown
+}
+
+// note takes an event that shows a gap. Of each stream it keeps the one with the highest version.
+func (f *gapFinder) note(e *client.Event) {
+	stream := f.hash(e.Stream, e.PartitionKey)
 	i, known := f.index[stream]
 	if !known {
 		i = f.gaps.Count
@@ -96,10 +108,12 @@ func (f *gapFinder) take(e *client.Event) {
 		f.gaps.Count++
 	}
 	found := streamGap{strings.Clone(e.Stream), e.PartitionKey, e.Version, e.ID} // the event shares its page's memory
-	if i < len(f.gaps.Streams) {
-		f.gaps.Streams[i] = found
-	} else if i < listedGapsMax {
+	switch {
+	case i >= listedGapsMax:
+	case i == len(f.gaps.Streams):
 		f.gaps.Streams = append(f.gaps.Streams, found)
+	case found.Version > f.gaps.Streams[i].Version:
+		f.gaps.Streams[i] = found
 	}
 }
 
@@ -114,7 +128,7 @@ func (f *gapFinder) countUnseen(ctx context.Context, db *client.Client, total in
 	var commands [][]any
 	for _, s := range f.gaps.Streams {
 		id := route.SnapshotsOf(s.Stream)
-		if _, isSeen := f.next[f.hash(id, s.Key)]; !isSeen {
+		if !f.knows(id, s.Key) {
 			commands = append(commands, []any{"ESVER", id, "PARTITION_KEY", s.Key.String()})
 		}
 	}

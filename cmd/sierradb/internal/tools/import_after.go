@@ -3,7 +3,8 @@ package tools
 import (
 	"context"
 	"fmt"
-	"slices"
+
+	"github.com/google/uuid"
 
 	"sierradb/client"
 )
@@ -30,8 +31,7 @@ func checkEarlierImport(ctx context.Context, db *client.Client, last *eventRef) 
 	if last == nil {
 		return nil
 	}
-	probe := client.NewEvent{Stream: last.Stream, PartitionKey: last.Key, ID: last.ID, Name: "Probe"}
-	switch found, err := hasAnyID(ctx, db, []client.NewEvent{probe}); {
+	switch found, err := hasEvent(ctx, db, *last); {
 	case err != nil:
 		return fmt.Errorf("look for the last event of the earlier export: %w", err)
 	case !found:
@@ -42,25 +42,82 @@ func checkEarlierImport(ctx context.Context, db *client.Client, last *eventRef) 
 }
 
 // checkDeleted refuses to continue an import whose events the source has deleted, while the store still shows them.
-func checkDeleted(ctx context.Context, db *client.Client, deleted []eventRef) error {
-	for some := range slices.Chunk(deleted, endsAtOnce) {
-		commands := make([][]any, len(some))
-		for i, e := range some {
-			commands[i] = []any{"EGET", e.ID, "PARTITION_KEY", e.Key}
+func checkDeleted(ctx context.Context, db *client.Client, deleted []deletedRef) error {
+	var erased, trimmed []deletedRef
+	for _, d := range deleted {
+		if d.ID != nil {
+			erased = append(erased, d)
+		} else {
+			trimmed = append(trimmed, d)
 		}
-		for i, r := range db.Pipeline(ctx, commands...) {
-			if r.Err != nil {
-				r.Value, r.Err = db.Do(ctx, commands[i]...)
-			}
-			if r.Err != nil {
-				return fmt.Errorf("look for event %s, which the source has deleted: %w", some[i].ID, r.Err)
-			}
-			if name, _ := r.Value.Get("event_name"); !r.Value.IsNull() && name.Text() != client.ErasedName {
-				return fmt.Errorf("the source has deleted event %s of stream %q, but this store still has it: delete "+
-					"the events that the export lists, see Migrate with little downtime in docs/guides/import-export.md",
-					some[i].ID, some[i].Stream)
-			}
+	}
+	if err := checkErased(ctx, db, erased); err != nil {
+		return err
+	}
+	return checkTrimmed(ctx, db, trimmed)
+}
+
+func errNotDeleted(id uuid.UUID, stream string) error {
+	return fmt.Errorf("the source has deleted event %s of stream %q, but this store still has it: repeat the deletions "+
+		"that the export lists, see Migrate with little downtime in docs/guides/import-export.md", id, stream)
+}
+
+func checkErased(ctx context.Context, db *client.Client, erased []deletedRef) (refusal error) {
+	commands := make([][]any, len(erased))
+	for i, d := range erased {
+		commands[i] = []any{"EGET", *d.ID, "PARTITION_KEY", d.Key}
+	}
+	failed, err := doAll(ctx, db, commands, func(i int, e client.Value) {
+		if refusal == nil && !e.IsNull() && field(e, "event_name").Text() != client.ErasedName {
+			refusal = errNotDeleted(*erased[i].ID, erased[i].Stream)
+		}
+	})
+	if err != nil {
+		return fmt.Errorf("look for event %s, which the source has deleted: %w", erased[failed].ID, err)
+	}
+	return refusal
+}
+
+func checkTrimmed(ctx context.Context, db *client.Client, trimmed []deletedRef) error {
+	starts := make([]streamStart, len(trimmed))
+	for i, d := range trimmed {
+		starts[i].StreamID = client.StreamID{ID: d.Stream, PartitionKey: d.Key}
+	}
+	heads, err := firstUnerased(ctx, db, starts)
+	if err != nil {
+		return fmt.Errorf("look at the streams that the source has trimmed: %w", err)
+	}
+	for i, head := range heads {
+		if head == nil {
+			continue
+		}
+		switch isKept, err := isKeptBy(ctx, db, trimmed[i], head); {
+		case err != nil:
+			return fmt.Errorf("look for the first event that the source has kept of stream %q: %w", head.Stream, err)
+		case !isKept:
+			return errNotDeleted(head.ID, head.Stream)
 		}
 	}
 	return nil
+}
+
+// isKeptBy says whether a trim of the source has spared the first event that a stream shows here. That event may come
+// after the source's first one, because this store may have deleted more.
+func isKeptBy(ctx context.Context, db *client.Client, trim deletedRef, head *client.Event) (bool, error) {
+	if trim.Before == nil || *trim.Before == head.ID {
+		return trim.Before != nil, nil
+	}
+	first, err := db.Do(ctx, "EGET", *trim.Before, "PARTITION_KEY", trim.Key)
+	if err != nil {
+		return false, err
+	}
+	if !first.IsNull() {
+		return uint64(field(first, "stream_version").Int) < head.Version, nil
+	}
+	return hasEvent(ctx, db, eventRef{trim.Stream, trim.Key, *trim.Before})
+}
+
+// hasEvent also finds an event that is trimmed.
+func hasEvent(ctx context.Context, db *client.Client, e eventRef) (bool, error) {
+	return hasAnyID(ctx, db, []client.NewEvent{{Stream: e.Stream, PartitionKey: e.Key, ID: e.ID, Name: "Probe"}})
 }

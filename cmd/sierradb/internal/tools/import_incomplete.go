@@ -3,7 +3,6 @@ package tools
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"sierradb/client"
 )
@@ -28,34 +27,21 @@ func (c *importCall) checkIncomplete(ctx context.Context, db *client.Client, lis
 // unfilledGaps leaves out the streams whose missing events the target has from an earlier import. In those, the event
 // that shows the last gap has the same version as in the source.
 func unfilledGaps(ctx context.Context, db *client.Client, listed gapList) (gapList, error) {
+	starts := make([]streamStart, len(listed.Streams))
+	for i, s := range listed.Streams {
+		starts[i] = streamStart{client.StreamID{ID: s.Stream, PartitionKey: s.Key}, s.Version}
+	}
+	found, err := firstEvents(ctx, db, starts)
+	if err != nil {
+		return gapList{}, fmt.Errorf("look at the streams of which the export lacks events: %w", err)
+	}
 	unfilled := gapList{Count: listed.Count}
-	for some := range slices.Chunk(listed.Streams, endsAtOnce) {
-		commands := make([][]any, len(some))
-		for i, s := range some {
-			commands[i] = []any{"ESCAN", s.Stream, s.Version, s.Version, "PARTITION_KEY", s.Key}
-		}
-		for i, r := range db.Pipeline(ctx, commands...) {
-			if r.Err != nil {
-				r.Value, r.Err = db.Do(ctx, commands[i]...)
-			}
-			if r.Err != nil {
-				return gapList{}, fmt.Errorf("read stream %q, of which the export lacks events: %w", some[i].Stream, r.Err)
-			}
-			if beginsWithEvent(r.Value, some[i].ID.String()) {
-				unfilled.Count--
-			} else {
-				unfilled.Streams = append(unfilled.Streams, some[i])
-			}
+	for i, s := range listed.Streams {
+		if e := found[i]; e != nil && e.Version == s.Version && e.ID == s.ID {
+			unfilled.Count--
+		} else {
+			unfilled.Streams = append(unfilled.Streams, s)
 		}
 	}
 	return unfilled, nil
-}
-
-func beginsWithEvent(page client.Value, id string) bool {
-	events, _ := page.Get("events")
-	if len(events.Elems) == 0 {
-		return false
-	}
-	first, _ := events.Elems[0].Get("event_id")
-	return first.Text() == id
 }

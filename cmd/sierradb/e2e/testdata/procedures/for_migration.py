@@ -23,7 +23,7 @@ class Migration:
         self.deleted = ""
         self.began = time.time()
         self.names = {"old:9090": self.old.address, "new:9090": self.new.address}
-        values = {"old": self.old.db, "new": self.new.db, "Path": self.old.folder.joinpath}
+        values = {"new": self.new.db, "Path": self.old.folder.joinpath}
         self.steps = Steps(shop, f"{PAGE}#migrate-with-little-downtime", self.names, **values)
 
     def run_import(self, block):
@@ -63,7 +63,7 @@ class Migration:
 
     def repeat_deletions(self, block):
         self.steps.run(block)
-        self.deleted = (self.old.folder / "deleted.ids").read_text()
+        self.deleted = (self.old.folder / "deleted.jsonl").read_text()
 
     def drop_groups(self, block):
         for group in self.shop.groups.values():
@@ -91,7 +91,7 @@ class Migration:
             self.steps.run(block)
 
     def rebuild_models(self):
-        if "\tcustomer-" in self.deleted or "\torder-" in self.deleted:
+        if '"customer-' in self.deleted or '"order-' in self.deleted:
             for kind in list(self.models):
                 rebuild_model(self.shop, kind)
         self.shop.start_models()
