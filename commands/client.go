@@ -49,18 +49,26 @@ var Client = Module{
 				"since 1970. An event without a commit time lacks the field.",
 			"KEEP-SUBSCRIPTIONS ON makes the connection's later [subscriptions](#subscriptions) wait for as long as a bucket " +
 				"is unavailable. With OFF, the node ends them if the outage lasts.",
-			"ROUTED prepares the connection for [routed reads](../operating/cluster.md#spread-the-clients) of a client " +
-				"that appends through the node with the given index. ESVER, ESCAN, and EREAD from a version without BLOCK, " +
-				"then fail with TOONEW unless all later appends through that node will come after the events of the " +
-				"reply. The command returns the id of this node, and needs no login, so that a client can check the id " +
-				"before it sends a password.",
-			"REPORT tells all nodes why the [reader](../operating/monitoring.md#stuck-readers) with the user and the name " +
-				"of this connection fails, or with OK that it goes on. The read models of SierraDB's clients send it. STUCK " +
-				"names the event and the error, which must have no data of events, and is cut to 512 bytes. The other codes " +
-				"say that the reader has stopped. Until the next report, the nodes remember STUCK for a minute, and the others " +
-				"for an hour. They keep the last 100 failures of each user, in memory only.",
-			"REPORTED returns the failure that the reader with the given name, and with the user of this connection, has " +
-				"reported.",
+			"ROUTED is for client libraries that append through one node, their *usual node*, but send [some " +
+				"reads](../operating/cluster.md#spread-the-clients) to other nodes. The library sends ROUTED on each " +
+				"connection for such reads, with the index of its usual node. The command returns the id of the node that " +
+				"answers. It needs no login, so that the library can check that id before it sends a password.\n\n" +
+				"After ROUTED, a read fails with TOONEW if the usual node may not have heard of an event in the reply yet, " +
+				"because a later append through that node could then be ordered before the event. This applies to ESVER, to " +
+				"ESCAN, and to EREAD from a version without BLOCK.",
+			"REPORT lets a [reader](../operating/monitoring.md#stuck-readers), such as a read model, tell all nodes why it " +
+				"fails, so that operators can see the cause. The nodes identify the reader by the user and the name of this " +
+				"connection. The read models of SierraDB's clients send these reports by themselves:\n\n" +
+				"- OK: the reader works again.\n" +
+				"- STUCK: it keeps failing at the given event. The error text must contain no data of events, and is cut to " +
+				"512 bytes.\n" +
+				"- INCOMPLETE: it has stopped, because events were trimmed before it got them.\n" +
+				"- WRONGPOS: it has stopped, because its checkpoint is from another store, or this store has lost events.\n" +
+				"- INCONSISTENT: it has stopped, because a handler has ended the read model's transaction.\n\n" +
+				"The nodes remember STUCK for a minute, and the other failures for an hour, unless a new report replaces " +
+				"them. They keep the last 100 failures of each user, in memory only.",
+			"REPORTED returns the failure that the reader with the given name has sent with [REPORT](#client-report). It " +
+				"finds only readers that log in as the same user as this connection.",
 			"NO-EVICT is accepted for Redis libraries, and has no effect.",
 			"NO-TOUCH is accepted for Redis libraries, and has no effect.",
 			"REPLY ON has no effect, since every command gets a reply.",

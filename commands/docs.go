@@ -36,8 +36,8 @@ const markdownHead = `<!-- Printed by "make golden PKG=./commands" from the Spec
 Command names and keywords are case-insensitive. Options may come in any order, each at most once. A UUID may be written
 with hyphens, as 32 digits, in braces or as a URN. Numbers are decimal.
 
-Any user who has logged in may send a command, unless its line **Needs** names a right. [COMMAND DOCS](#command) names
-the first release that has a command.
+If a command needs a [right](../operating/security.md#users), its section names it after **Needs**. Any user who has
+logged in may send the other commands. [COMMAND DOCS](#command) names the first release that has a command.
 
 ## Replies
 
@@ -60,10 +60,10 @@ prints both null and the empty string as an empty line, so the script can't tell
   replies below 1 MB. Otherwise the server stops reading commands, and both sides block until a timeout.
 - If one append is refused, as with BUSY, the later appends of the pipeline may still be stored. If you then repeat the
   refused one, it is stored after them. Where the order matters, give each append its EXPECTED_VERSION.
-- A read sees the earlier appends of its pipeline, and none of the later ones. A read of a stream does not wait for
-  appends with other partition keys, unless they have a condition.
+- A read sees the earlier appends of its pipeline, and none of the later ones. It therefore waits for earlier appends,
+  but a read of a stream waits only for those that have the stream's partition key or a condition.
 - If a pipeline reads a stream or partition twice, the second read never shows an older state than the first, on any
-  node. That does not hold between two EGETs, nor for reads with BLOCK, nor for the events that a subscription pushes.
+  node. The exceptions are two EGETs, reads with BLOCK, and the events that a subscription pushes.
 - A pipeline is slow if EGETs alternate with other reads, because they wait for each other. Send the EGETs together.
 
 ## What several commands share
@@ -233,8 +233,14 @@ func wrapUsage(line string) string {
 	return text
 }
 
-// wrap breaks a paragraph, or an item of a list, into the lines of a page.
-func wrap(text string) string { return wording.Wrap(text, 118) }
+// wrap breaks each line of a text, which is a paragraph or an item of a list, into the lines of a page.
+func wrap(text string) string {
+	lines := strings.Split(text, "\n")
+	for i, line := range lines {
+		lines[i] = wording.Wrap(line, 118)
+	}
+	return strings.Join(lines, "\n")
+}
 
 // usageLine is the command's name and arguments.
 func (s *Spec) usageLine() string { return strings.TrimSpace(s.Name + " " + s.Usage) }
@@ -267,10 +273,11 @@ func markdownCodes(b *strings.Builder) {
 			", NOAUTH, NOPERM and DENIED. The **read errors** are "+joinCodes(readErrors)+". The **write errors** are "+
 			joinCodes(recordErrors)+".") +
 		"\n\n" +
-		wrap("In the table, *not done* means that this attempt has changed nothing and never will. An earlier attempt with "+
-			"the same EVENT_ID may still succeed. *Unknown* means that the append may have succeeded, or may still succeed, "+
-			"so retry it only with the same EVENT_ID. If a client sends bytes that are not valid RESP, the node answers its "+
-			"earlier commands, sends `ERR Protocol error: ...`, and closes the connection.") +
+		wrap("In the table's column *outcome*, *not done* means that this attempt has changed nothing and never will. An "+
+			"earlier attempt with the same EVENT_ID may still succeed. *Unknown* means that the append may have succeeded, "+
+			"or may still succeed, so retry it only with the same EVENT_ID.\n\n"+
+			"If a client sends bytes that are not valid RESP, the node answers its earlier commands, sends `ERR Protocol "+
+			"error: ...`, and closes the connection.") +
 		"\n\n| code | outcome | meaning |\n|---|---|---|\n")
 	for _, c := range Codes {
 		fmt.Fprintf(b, "| `%s` | %s | %s |\n", c.Code, c.Outcome, c.Meaning)

@@ -141,8 +141,9 @@ func subcommandSpec(t *testing.T, whole *Spec, forms []string) Spec {
 		t.Fatalf("%s needs a note that begins with %s", whole.Name, name)
 	}
 	sub.Summary, sub.Notes = sub.Notes[0], sub.Notes[1:]
+	words := strings.FieldsFunc(sub.Usage, func(r rune) bool { return strings.ContainsRune(" \n[]()|", r) })
 	for _, a := range whole.Args {
-		if strings.Contains(sub.Usage, cmp.Or(a.Token, "<"+a.Name+">")) {
+		if slices.Contains(words, cmp.Or(a.Token, "<"+a.Name+">")) {
 			a.About = aboutFor(name, a.About)
 			sub.Args = append(sub.Args, a)
 		}

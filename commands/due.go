@@ -13,9 +13,10 @@ var argDue = Arg{
 	About: "when a group with AFTER DUE delivers the event: milliseconds since 1970, 100000000000 to 281474976710655",
 }
 
-const noteDue = "An event with DUE is stored at once, and all readers get it at once. Only a [group](#egroup) with " +
-	"AFTER DUE waits for that time. The due time can't change later, and is deleted with its event. It needs store " +
-	"format 8, and is refused with INVALIDARG if the MAXAGE of a retention policy would delete the event before."
+const noteDue = "DUE gives an event a [due time](../guides/consumer-groups.md#due-times). Only a consumer group with " +
+	"AFTER DUE waits for that time, and all other readers get the event at once. The due time can't change later, and " +
+	"is deleted with its event. The append fails with INVALIDARG if the MAXAGE of a [retention policy](#ekeep) would " +
+	"delete the event before it is due. DUE needs [store format 8](../operating/upgrading.md#ecluster-upgrade)."
 
 var addedDue = Change{"0.12.0", "Added DUE."}
 

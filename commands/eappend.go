@@ -35,9 +35,10 @@ var EAppend = Module{
 			noteRetry,
 			noteAppended,
 			noteAfterTick,
-			"If the stream id has a key in braces, as the 7 in `order-{7}`, only that text between the first { and the " +
-				"next } selects the partition. If you append with a PARTITION_KEY, give each read the same key, because the " +
-				"same stream id under another key is another stream.",
+			"If the stream id has a key in braces, such as the 7 in `order-{7}`, only that key selects the partition. The " +
+				"key is the text between the first { and the next }.",
+			"If you append with a PARTITION_KEY, give each read the same one, because the same stream id under another " +
+				"partition key is another stream.",
 		},
 		Returns: "A map with event_id, partition_key, partition_id, partition_sequence, stream_version and timestamp.",
 		Examples: []string{
@@ -77,10 +78,10 @@ var (
 	}
 )
 
-const noteAppended = "With WITHPOSITION, the reply has the field position. A read of the same partition or stream " +
-	"that starts at this position gets the events that were stored after this append."
+const noteAppended = "With WITHPOSITION, the reply has the field `position`, an opaque string that you can pass to a " +
+	"read as FROM. A read of the same partition or stream then gets the events that were stored after this append."
 
-const noteRetry = "The node replies once the events are on disk on a quorum of replicas. **Give each event an " +
+const noteRetry = "The node replies once the events are on disk on a majority of the replicas. **Give each event an " +
 	"EVENT_ID.** If you then [retry the append](../guides/redis-libraries.md#idempotent-appends) in the same " +
 	"partition, the node stores nothing, and sends the original reply again."
 

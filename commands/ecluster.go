@@ -48,23 +48,29 @@ var ECluster = Module{
 				"continue without it. **You lose the events and deletions that only the absent node has.** The command acts only " +
 				"on the node that receives it, so send it to each node that waits.",
 			"RECOVER removes [permanently lost nodes](../operating/backup-and-restore.md#most-nodes-are-lost) from the " +
-				"cluster. All other nodes must be up. A bucket that is left without a quorum continues from its most complete " +
-				"replica, so **acknowledged events may be lost, and deletions undone**. Without arguments, RECOVER restarts the " +
-				"buckets that have stopped because you replaced a majority of their nodes at the same time.",
+				"cluster. All other nodes must be up. A bucket that is left without a quorum continues from its most " +
+				"complete replica, so **acknowledged events may be lost, and deletions undone**.\n\n" +
+				"Without arguments, RECOVER restarts the buckets that have stopped because you replaced a majority of their " +
+				"nodes at the same time.",
 			"UPGRADE [raises the store format](../operating/upgrading.md#ecluster-upgrade) to the newest of this release. " +
 				"Afterwards, you can't go back to a release that does not read that format. The command is safe to repeat. It " +
 				"fails with UNAVAILABLE unless all nodes are up, and run a release that reads the format.",
-			"With format 8, existing consumer groups begin to [hold streams](../guides/consumer-groups.md#parked-events). " +
-				"The UPGRADE that causes this names these groups after its OK, and in the node's log.",
+			"UPGRADE to format 8 changes consumer groups: an event that is parked afterwards will [hold back its " +
+				"stream](../guides/consumer-groups.md#parked-events), even in an existing group. The reply names these " +
+				"groups after its OK, and so does the node's log.",
 			"ACCEPT-CLOCK ends [a pause of retention](../operating/troubleshooting.md#wrong-clocks) by declaring that the " +
 				"clock is correct. Retention policies then delete the events that are too old by this clock. The command is safe " +
 				"to repeat. It fails with UNAVAILABLE unless the clocks of a majority of each bucket's voters agree.",
-			"REWIND is for a clock that was ahead, and that you have corrected. It sets the commit times that now lie in the " +
-				"future back to the present. Like ACCEPT-CLOCK, it declares that the clock is correct, is safe to repeat, and " +
-				"needs clocks that agree.",
-			"CLIENTS lists the five busiest clients of each node that is up, the busiest first. It lists a client only if a " +
-				"limit of its user delays it, if it appends or reads at least 10 small events a second (or causes as much " +
-				"[work](../operating/security.md#limit-a-user) otherwise), or if it has 100 connections or more.",
+			"REWIND is for a server whose clock was ahead. After you have corrected the clock, some events have [commit " +
+				"times](../guides/deletion-and-retention.md#commit-times) in the future, and REWIND sets these to the " +
+				"present. Like [ACCEPT-CLOCK](#ecluster-accept-clock), it declares that the clock is correct, is safe to " +
+				"repeat, and fails unless the nodes' clocks agree.",
+			"CLIENTS lists the five busiest clients of each node that is up, the busiest first. It lists only clients for " +
+				"which one of these holds:\n\n" +
+				"- A [limit of its user](../operating/security.md#limit-a-user) delays the client.\n" +
+				"- The client appends or reads at least 10 small events a second, or causes as much work with other " +
+				"commands.\n" +
+				"- The client has 100 connections or more.",
 			"READERS lists the [readers](../operating/monitoring.md#stuck-readers) of all nodes, which are the programs that " +
 				"follow events, such as read models. Those in the worst state come first.",
 		},

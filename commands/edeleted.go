@@ -33,13 +33,16 @@ var EDeleted = Module{
 					"backup.undo_days; no restore can undo the deletions up to the position afterwards"},
 		},
 		Notes: []string{
-			"The command does not wait, so [repeat it until done is " +
-				"true](../guides/deletion-and-retention.md#forget-a-customer). If a node goes down before it has compacted its " +
-				"files, start that node or remove it from the cluster. Directory backups are not checked. If a restore or a " +
-				"recovery has lost the deletion, the reply is WRONGPOS, and you must delete again.",
-			"ERASED and BACKUP need an archive (the setting backup.to), and BACKUP needs `delete=*` or `admin=yes`. Give the " +
-				"option again each time that you repeat the command, because it may have no effect at first: ERASED does nothing " +
-				"while new events don't reach the archive, and BACKUP does nothing while a new retention policy is being applied.",
+			"The command does not wait for the data to be removed, so [repeat it until `done` is " +
+				"true](../guides/deletion-and-retention.md#forget-a-customer). If a node goes down before it has compacted " +
+				"its files, `done` stays false until you start that node or remove it from the cluster. The command does not " +
+				"check directory backups.",
+			"If the deletion itself was lost in a restore or by ECLUSTER RECOVER, the reply is WRONGPOS, and you must " +
+				"delete again.",
+			"ERASED and BACKUP act on the archive of the continuous backup, so they need the setting backup.to. BACKUP " +
+				"also needs the right `delete=*` or `admin=yes`. Give the option again each time that you repeat the " +
+				"command, because it may have no effect at first: ERASED does nothing while new events can't be uploaded to " +
+				"the archive, and BACKUP does nothing while a new retention policy is being applied.",
 		},
 		Returns: "A map with done, which is true if all nodes are done, and with what remains to be done. " +
 			"docs/reference/commands.md has the fields.",

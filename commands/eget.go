@@ -24,9 +24,10 @@ var EGet = Module{
 				About: "search only the partition of this key: a UUID, or a stream id in braces"},
 		},
 		Notes: []string{
-			"Without PARTITION_KEY, the node searches all partitions. An id that a node has generated encodes its partition, " +
-				"so that one is searched first. While any partition has corrupt events, an id that is not found gets READERR in " +
-				"place of null, because it may belong to a corrupt event.",
+			"Without PARTITION_KEY, the node searches all partitions. If a node has generated the id, the id encodes its " +
+				"partition, which is searched first.",
+			"If the event is not found while any partition has corrupt events, the reply is READERR and not null, because " +
+				"the id may belong to one of the corrupt events.",
 			"A user who may read only some streams gets the event if it is in one of these streams. Otherwise that user gets " +
 				"NOPERM, even if no event has the id.",
 		},

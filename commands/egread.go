@@ -32,11 +32,13 @@ var EGRead = Module{
 			"EGREAD [leases the stream](../guides/consumer-groups.md#guarantees) of each returned event to the consumer, so " +
 				"that no other consumer gets events of that stream meanwhile. That also holds for a group that selects by tags. " +
 				"An event comes only when the earlier events of its stream are finished, or are in the same reply.",
-			"An event is suspect if its last consumer fell silent or disconnected, or if this is its last attempt after " +
-				"a failure. It comes in a reply of its own. A worker that runs several jobs at once must run that job alone, " +
-				"or a job that crashes the process gets the other jobs parked.",
-			"The reply may have fewer events than COUNT although more are waiting. If a bucket is unavailable, EGREAD returns " +
-				"the events of the other buckets within a second, and that bucket's error only if they have none.",
+			"An event that may have crashed a worker is called *suspect*. That is an event whose last consumer let its " +
+				"lease expire or disconnected, or one that has failed before and is on its last attempt. EGREAD returns a " +
+				"suspect event in a reply of its own. A worker that runs several jobs at once must run that job alone. " +
+				"Otherwise another crash would also fail the other jobs, and could get them parked.",
+			"The reply may have fewer events than COUNT although more are waiting. If a bucket is unavailable, EGREAD " +
+				"returns the events of the other buckets within a second. It returns the unavailable bucket's error only if " +
+				"the other buckets have no events.",
 		},
 		Returns: "A map with events. " + returnsEvent + " Each event also has its `receipt`, for EGACK or EGFAIL, and " +
 			"`tries`: the number of this delivery attempt.",

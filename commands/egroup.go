@@ -50,19 +50,20 @@ var EGroup = Module{
 					"them all. MOVE: where the group goes on. PARKED, PENDING: the field `next` of the previous page"},
 			argRefilter,
 			{Name: "delay", Token: "AFTER", Type: "string", Optional: true,
-				About: "CREATE, UPDATE: deliver each event only so many milliseconds after its commit time, at most ten " +
-					"years. With " +
-					"the word DUE, deliver each event at its own due time"},
+				About: "CREATE, UPDATE: deliver each event this many milliseconds after it was stored; at most ten years. " +
+					"With the word DUE, deliver each event at its own due time"},
 			{Name: "force", Token: "FORCE", Type: "pure-token", Optional: true,
-				About: "CREATE, UPDATE: go on although the MAXAGE of a retention policy for its streams does not exceed " +
-					"AFTER, so that their timeouts never fire; with AFTER DUE, although any policy applies to its streams"},
+				About: "CREATE, UPDATE: accept AFTER although a retention policy could delete events before the group " +
+					"delivers them. That is so if the policy's MAXAGE does not exceed the delay, and with AFTER DUE for any " +
+					"policy on the group's streams"},
 			{Name: "milliseconds", Token: "TIMEOUT", Type: "integer", Optional: true,
 				About: "how long a lease lasts unless EGACK or EGEXTEND renews it; 30000 by default"},
 			{Name: "tries", Token: "TRIES", Type: "integer", Optional: true,
 				About: "the number of delivery attempts before an event is parked, 1 to 1000; 5 by default"},
 			{Name: "onpark", Token: "ONPARK", Type: "string", Optional: true,
-				About: "HOLD, the default: the later events of a stream wait behind its parked event. OVERTAKE: they are " +
-					"delivered"},
+				About: "what happens to the later events of a stream when one is " +
+					"[parked](../guides/consumer-groups.md#parked-events). With HOLD, the default, they wait. With OVERTAKE, " +
+					"they are delivered"},
 			{Name: "timestamp", Token: "UNTIL", Type: "integer", Optional: true,
 				About: "PAUSE: when the pause ends, in milliseconds since 1970; a time before 1973 is refused"},
 			{Name: "duration", Token: "FOR", Type: "integer", Optional: true,
@@ -73,7 +74,7 @@ var EGroup = Module{
 			{Name: "discard", Token: "DISCARD", Type: "pure-token", Optional: true,
 				About: "MOVE: discard the parked events, too"},
 			{Name: "dryrun", Token: "DRYRUN", Type: "pure-token", Optional: true,
-				About: "MOVE: change nothing, and count what the move would repeat and skip"},
+				About: "MOVE: change nothing, and count the jobs that the move would repeat and skip"},
 			{Name: "event_id", Token: "EVENT", Type: "string", Optional: true,
 				About: "STATE: the UUID of one event, whose state in the group is returned"},
 			argCount,
@@ -83,67 +84,93 @@ var EGroup = Module{
 		},
 		Notes: []string{
 			"Every command for a group needs the right to read each prefix of the group's filter. The user's right " +
-				"[`groups=`](../operating/security.md#users) can also limit it to certain groups.",
+				"[`groups=`](../operating/security.md#users) can also limit that user to certain groups.",
 			"CREATE creates a [consumer group](../guides/consumer-groups.md). If the group exists with the same filter, " +
 				"AFTER, TIMEOUT and TRIES, the command does nothing, whatever its FROM is. So every worker may send it at " +
 				"startup. If the group exists with other settings, the command fails with INVALIDARG.",
-			"CREATE without ONPARK accepts an existing group with either value. UPDATE with ONPARK applies to the events " +
-				"that are parked afterwards. In a store that still has format 7, all groups overtake.",
-			"A new group needs FROM, and CREATE fails with INVALIDARG without it. Only in a store that still has format 7 " +
-				"does such a group start at the first event.",
-			"With AFTER DUE, the group delivers each event at its [due time](#eappend) or later, and an event without one " +
-				"at once. No event overtakes an earlier one of its stream that is not due later, unless that one is parked. " +
-				"Deleting an event cancels its job. FROM LATEST and FROM TIME include the earlier events that are due from " +
-				"then on, and FROM takes no position. Such a group needs store format 8.",
+			"CREATE compares ONPARK with that of an existing group only if you give the option. If you omit it, the " +
+				"command succeeds whether the group has HOLD or OVERTAKE. In a store that still has [format " +
+				"7](../operating/upgrading.md#ecluster-upgrade), every group behaves as with OVERTAKE.",
+			"CREATE needs FROM for a new group, and fails with INVALIDARG without it. A store that still has format 7 " +
+				"accepts a new group without FROM, and starts it at the first event.",
+			"CREATE with AFTER DUE makes a group that delivers each event at its [due " +
+				"time](../guides/consumer-groups.md#due-times) or later. Such a group needs store format 8, and has these " +
+				"rules:\n\n" +
+				"- An event without a due time is delivered at once.\n" +
+				"- An event comes before an earlier one of its stream only if the earlier one is due later, or is parked. A " +
+				"parked event never holds back its stream.\n" +
+				"- Deleting an event cancels its job.\n" +
+				"- With FROM LATEST or FROM TIME, the group also delivers events that were stored before that moment, if " +
+				"they are due from that moment on. FROM can't be a position.",
 			"UPDATE changes the settings that you give it, and leaves the others. The group keeps its progress, and current " +
 				"leases keep their deadlines. After the error TIMEOUT, repeat the command.",
 			"UPDATE with EVENTS, TAG or OR replaces all names and tags of the group's filter. The new filter applies to each " +
 				"event that is stored after the reply. An earlier event that the group has not finished may be selected by the " +
 				"old filter or by the new one.",
-			"UPDATE with PREFIX replaces all prefixes in the same way, and needs the right to read the old and the new ones. " +
-				"Unfinished events of the old prefixes stay in the group, and only a user who may read them gets them.",
-			"UPDATE with AFTER applies to the events that the group has not read yet, and AFTER 0 removes the delay. A group " +
-				"can't change to or from AFTER DUE.",
-			"MOVE lets a running group go on from another point, in all buckets or in none. The selected events after that " +
-				"point come again, and the unfinished events before it are given up. Parked events stay parked, and their " +
-				"streams stay held, unless you add DISCARD. TIME is when the jobs became due, so the server subtracts AFTER.",
-			"MOVE gives up no event that still waits for its delay or its due time, not even with FROM LATEST. To give up " +
-				"the events that wait for a delay, first remove the delay with UPDATE while the group is paused.",
-			"MOVE with AGAIN gives up no job. The jobs from the target up to the last one that the group had handed out get " +
-				"the field `run`. A further move with the same name keeps that end, and one with another name replaces the " +
-				"run. The unfinished jobs of the replaced run that lie before the new target then come without a run.",
-			"MOVE back past a parked event delivers the earlier events of its stream again. If one of these is parked too, " +
-				"it holds nothing back. If you discard the parked event before the group has passed it again, a new leader " +
-				"may still deliver it.",
-			"MOVE with FROM LATEST goes to the last event that is due by the present AFTER. So soon after you have raised " +
-				"AFTER, later events that the group has finished come again, with the same idempotency keys. DRYRUN counts " +
-				"them.",
-			"MOVE makes all receipts of workers void, but does not stop their handlers: pause the group first to avoid an " +
-				"overlap. Each MOVE moves the group anew, so after the error TIMEOUT, see with DRYRUN whether it has moved.",
+			"UPDATE with PREFIX replaces all prefixes of the filter, and needs the right to read both the old and the new " +
+				"ones. If the group has unfinished events with an old prefix, it still delivers them, but only to a worker " +
+				"whose user may read them.",
+			"UPDATE with AFTER changes the delay of the events that the group has not yet read from the store, and AFTER 0 " +
+				"removes the delay. A group can't change to or from AFTER DUE.",
+			"UPDATE with ONPARK applies only to the events that are parked after the update.",
+			"MOVE makes a group continue from another point, which FROM gives. The group delivers the events after that " +
+				"point, even those that it has finished before, and skips the unfinished events before it. The move takes " +
+				"effect in all buckets or in none. Parked events stay parked, and still hold back their streams, unless you " +
+				"add DISCARD.\n\n" +
+				"FROM TIME refers to the time at which a job could first be delivered. So in a group with a delay (AFTER) of " +
+				"ten minutes, a move to 09:00 continues with the events that were stored from 08:50 on.",
+			"MOVE never skips an event that still waits for the group's delay or for its own due time, not even with FROM " +
+				"LATEST. To skip the events that wait for the delay, pause the group, remove the delay with `EGROUP UPDATE " +
+				"<group> AFTER 0`, and then move the group.",
+			"MOVE with AGAIN [runs jobs again](../operating/consumer-groups.md#run-jobs-again) under new idempotency keys, " +
+				"and skips no job. The repeated jobs are called a *run*. The run reaches from the point that FROM gives to " +
+				"the last job that the group had delivered, and its jobs have its name in the field `run`.\n\n" +
+				"A group has one run at a time. If you move the group again with the same name after AGAIN, the run still " +
+				"ends at the same job. With another name, a new run replaces the old one. Any unfinished jobs of the old run " +
+				"that lie before the new FROM are still delivered, but without the field `run`.",
+			"MOVE can take a group back to before a parked event. The group then delivers the earlier events of that " +
+				"event's stream again. If one of them is parked in turn, it does not hold back the stream. If you discard " +
+				"the original parked event before the group has caught up with it, the group may still deliver it after a " +
+				"failover.",
+			"MOVE with FROM LATEST can repeat jobs if you have just raised the group's delay (AFTER). The group moves to " +
+				"the last event that is older than the new delay, but it may have finished younger events under the old " +
+				"delay. These come again, with the same idempotency keys. DRYRUN counts them.",
+			"MOVE invalidates the receipts with which workers acknowledge their current jobs, but does not stop the " +
+				"workers' handlers. So pause the group first, or a job may be delivered again while its handler still " +
+				"runs.\n\n" +
+				"After the error TIMEOUT, the group may or may not have moved, and a second MOVE would repeat the jobs once " +
+				"more. So first send the command with DRYRUN, whose counts show whether the group has moved.",
 			"PAUSE [stops the deliveries](../operating/consumer-groups.md#pause-a-group) of a group, until RESUME or until " +
-				"the time that UNTIL or FOR gives. EGREAD then waits as if the group had no events. Workers keep the events that " +
-				"they hold, and can still answer for them. The reply comes when all buckets have stopped. After the error " +
-				"TIMEOUT, repeat the command.",
-			"PAUSE never shortens a pause, so a worker can't end that of an operator. If FOR extends a running pause, it " +
-				"adds a tenth of its duration, and one second at most. CREATE and UPDATE leave a pause as it is.",
+				"the time that UNTIL or FOR gives. EGREAD then waits as if the group had no events. Workers keep the events " +
+				"that they hold, and can still acknowledge them or report a failure. The reply comes when the deliveries " +
+				"have stopped in all buckets. After the error TIMEOUT, repeat the command.",
+			"PAUSE on a group that is already paused can only lengthen the pause. So a worker that asks for a short pause " +
+				"can't end an operator's longer one. If FOR lengthens a pause, the server adds a tenth to the given " +
+				"duration, but no more than one second. CREATE and UPDATE don't change a pause.",
 			"RESUME ends any pause, and does nothing if the group is not paused. After the error TIMEOUT, repeat the command.",
-			"LIST lists the groups that the user may use, with their settings. With ALL, it fails with NOPERM if the " +
-				"list would lack a group for streams that the user may write.",
+			"LIST lists the groups that the user may use, with their settings. Add ALL if you must know every group that " +
+				"reads the streams which the user may write. The command then fails with NOPERM if the user's rights hide " +
+				"such a group.",
 			"STATE returns the settings of a group, and [how far it has got](../operating/consumer-groups.md#watch-a-group).",
-			"STATE with EVENT says what the group has done with one event. It says `done` only if a worker has acknowledged " +
-				"the event, and that is stored. An event that is trimmed, or that the user may not read, gets NOTFOUND.",
+			"STATE with EVENT says what the group has done with one event. It says `done` only once a worker has " +
+				"acknowledged the event, and the group has stored that acknowledgement. If the event is trimmed, or the user " +
+				"may not read it, the reply is NOTFOUND.",
 			"CONSUMERS lists the group's workers: each one that holds events, or has sent a request in the last 30 seconds " +
 				"over a connection that is still open. An EGREAD that waits with BLOCK counts as a new request every 2 seconds.",
 			"PENDING shows what the group is waiting for. It lists the first unfinished event of each stream that is leased " +
 				"to a worker, or that waits for a delay to end. While the group is busy, the pages may skip or repeat events.",
-			"RETRY delivers delayed events at once, such as those that wait after a failure. Their count of tries stays.",
-			"PARKED lists the events on which the group has given up. You may replay or discard events between two pages.",
+			"RETRY delivers delayed events at once, such as those that wait after a failure. It does not reset their count " +
+				"of delivery attempts.",
+			"PARKED lists the events on which the group has given up. The list comes in pages, and it is safe to replay or " +
+				"discard events before you fetch the next page.",
 			"REPLAY delivers parked events (those on which the group has given up) again, and resets their count of tries. " +
 				"Without receipts, it replays all of them. The events that a parked event has held back come after it, in order.",
-			"DISCARD removes events from the parked list, but not from the store. The streams that they have held go on.",
+			"DISCARD removes events from the parked list, but not from the store. If these events have held back their " +
+				"streams, the group then delivers the later events of those streams.",
 			"DROP deletes a group and its progress. The events stay in their streams.",
-			"If RETRY, REPLAY or DISCARD gets ERR, one bucket has reached a [limit](limits.md#consumer-groups). The command " +
-				"may still have taken effect in the other buckets.",
+			"If the subcommand RETRY, REPLAY or DISCARD fails with ERR, the group has reached a " +
+				"[limit](limits.md#consumer-groups) in one bucket. The command may still have taken effect in the other " +
+				"buckets.",
 		},
 		Returns: "CREATE, UPDATE, PAUSE, RESUME, MOVE and DROP: OK. RETRY, REPLAY and DISCARD: a number of events. " +
 			"MOVE with DRYRUN, and all others: maps. docs/reference/commands.md has the fields.",

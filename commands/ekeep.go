@@ -34,8 +34,8 @@ var EKeep = Module{
 			{Name: "force", Token: "FORCE", Type: "pure-token", Optional: true,
 				About: "set the policy although it would be refused for one of the reasons below"},
 			{Name: "strict", Token: "STRICT", Type: "pure-token", Optional: true,
-				About: "refuse for the first two of those reasons also in a dry run, and before store format 8; STREAM " +
-					"implies it"},
+				About: "make the first two checks below even with DRYRUN, or in a store that still has format 7; STREAM " +
+					"implies STRICT"},
 			{Name: "dryrun", Token: "DRYRUN", Type: "pure-token", Optional: true,
 				About: "count what the policy would delete now, and store nothing"},
 		},
@@ -43,18 +43,25 @@ var EKeep = Module{
 			"A new policy replaces the one with the same PREFIX or STREAM. To remove a policy, send its PREFIX or STREAM " +
 				"without MAXAGE and MAXLEN. After the error TIMEOUT, repeat the command, because only some buckets may have " +
 				"the change.",
-			"**If several policies match a stream, all of them apply.** So a MAXAGE of a day for `log-` overrules a year for " +
-				"`log-audit-`. In general, a wider policy overrules a narrower one if it has a MAXAGE or MAXLEN that the " +
-				"narrower one lacks or sets higher.",
-			"Without FORCE, the command fails with INVALIDARG if the policy overrules another one or is overruled; if its " +
-				"prefix is the id of a stream; if its MAXAGE does not exceed the AFTER of a group for the same streams; " +
-				"if it applies to streams of a group with AFTER DUE, and does not just raise a limit; or if " +
-				"it lacks a limit of the policy that it replaces. Repeating a stored policy, and removing one, never fails for " +
-				"these reasons. The check does not see what another client sets at the same moment.",
-			"MAXAGE also deletes a [snapshot](../guides/aggregates.md#snapshots) once the events that were stored before " +
-				"it in its aggregate's stream have expired. A MAXAGE that was set before store format 8 deletes no snapshot, " +
-				"even if you repeat or raise it. It does once you lower it, or remove the policy and set it again with FORCE. " +
-				"DRYRUN does not count snapshots.",
+			"**If several policies match a stream, all of them apply.** So a MAXAGE of a day for `log-` overrules a year " +
+				"for `log-audit-`. In general, a wider policy *overrules* a narrower one if its MAXAGE or MAXLEN is lower, " +
+				"or if it has one of these limits and the narrower policy does not.",
+			"The node refuses a policy that is probably a mistake. Unless you add FORCE, the command fails with INVALIDARG " +
+				"in these cases:\n\n" +
+				"- The policy overrules another one, or is overruled.\n" +
+				"- Its PREFIX is the whole id of a stream, as `cart-1` is, which also matches `cart-10`.\n" +
+				"- Its MAXAGE does not exceed the delay (AFTER) of a consumer group for the same streams.\n" +
+				"- It applies to streams of a group with AFTER DUE, whose jobs it could cancel. Raising the limits of an " +
+				"existing policy is allowed.\n" +
+				"- It lacks a MAXAGE or MAXLEN that the policy which it replaces has.",
+			"You can always repeat a stored policy, or remove one, without FORCE. The checks don't see a policy or group " +
+				"that another client sets at the same moment.",
+			"MAXAGE also deletes a [snapshot](../guides/aggregates.md#snapshots) of an aggregate, once all events that the " +
+				"aggregate's stream had before that snapshot have expired. DRYRUN does not count snapshots. Trims and MAXLEN " +
+				"delete no snapshot, because it may be the only copy of a state.",
+			"A MAXAGE that was set before the [upgrade to store format 8](../operating/upgrading.md#ecluster-upgrade) " +
+				"deletes no snapshots, even if you repeat or raise it. When you repeat it, the node logs a warning. To make " +
+				"it delete snapshots, lower it, or remove the policy and set it again with FORCE.",
 			"To set a policy, the user needs the right to delete in all streams that the policy can match. LIST shows only " +
 				"the policies that apply to some stream in which the user may delete.",
 			"A policy trims right after the reply, and then every hour, or every tenth of MAXAGE if that is shorter. An " +

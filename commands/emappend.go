@@ -28,16 +28,18 @@ var EMAppend = Module{
 			}},
 		},
 		Notes: []string{
-			"Either all events are appended, with consecutive sequences, or none is. An event's EXPECTED_VERSION counts the " +
-				"earlier events of the same command: for two events of a new stream, expect empty and then 0.",
-			"With a partition key in braces, such as `{7}`, each stream id must have that key, as `order-{7}` does, or " +
-				"be the text in the braces. You can read such streams without a PARTITION_KEY.",
+			"Either all events are appended, with consecutive sequences, or none is. An event's EXPECTED_VERSION takes the " +
+				"earlier events of the same command into account. So to append two events to a new stream, give the first " +
+				"one `empty`, and the second one 0.",
+			"If you give the partition key in braces, such as `{7}`, each stream id must contain the same key in braces, " +
+				"as `order-{7}` does, or be just the key, here `7`. You can read such streams without a PARTITION_KEY.",
 			"No separator stands between two events, so the node reads a word such as PAYLOAD as an option, and not as the " +
-				"next stream id. Therefore only the first event can go to a stream whose id is the name of an option. " +
-				"DUE is an option only before a number.",
-			"Tags and conditions need ETAPPEND. So that `TAG x` is not stored as a further event, the node refuses the " +
-				"stream ids TAG, TAGS, UNLESS, DUE, AFTER_TICK and WITHPOSITION, unless the partition key is that stream's " +
-				"own. A store that still has format 7 accepts them.",
+				"next stream id. Therefore only the first event can go to a stream whose id is the name of an option. The " +
+				"word DUE counts as an option only if a number follows it.",
+			"For tags and conditions, use ETAPPEND. EMAPPEND would read `TAG x` as a further event, with the stream id TAG " +
+				"and the name x. To catch such mistakes, the node refuses the stream ids TAG, TAGS, UNLESS, DUE, AFTER_TICK " +
+				"and WITHPOSITION, unless the partition key is the one derived from that id. A store that still has [format " +
+				"7](../operating/upgrading.md#ecluster-upgrade) accepts these ids.",
 			noteDue,
 			notePackedAppend,
 			noteRetry,
@@ -58,7 +60,7 @@ var EMAppend = Module{
 
 var argSharedKey = Arg{
 	Name: "partition_key", Type: "string",
-	About: "selects the partition of all events: a UUID, or {name} for that key in braces or that stream id",
+	About: "selects the partition of all events: a UUID, or a key or a stream id in braces, such as {7}",
 }
 
 // emappend is also the command of ETAPPEND.

@@ -38,26 +38,29 @@ var EPRead = Module{
 		Notes: append([]string{
 			"EPREAD * is the usual way to feed a read model, and " +
 				"[positions.md](../internals/positions.md#advancing) describes the loop.",
-			"A position gets WRONGPOS if it is from another store, or if the store has lost events that the reader has " +
-				"already got, as in a restore. With RESUME, the read [continues after the last surviving " +
-				"event](../operating/troubleshooting.md#wrongpos) instead. The reply's field `lost` then says which of the " +
-				"reader's events are gone, and is empty if none are. A page that reports a loss returns at once, even with BLOCK.",
-			"For example, `partition_id` 5 and `sequence` 90 in `lost` mean that the events 90, 91 and so on of partition 5 " +
-				"are gone. Undo their effects, and then apply the events of the reply. A subscriber sends this read with " +
-				"COUNT 0, and then subscribes again from the position in the reply.",
+			"The read fails with WRONGPOS if its position is from another store. It also fails if the store has lost " +
+				"events that the reader has already got, for example in a restore. In that second case, with RESUME, the " +
+				"read [continues after the last surviving event](../operating/troubleshooting.md#wrongpos) instead. The " +
+				"reply's field `lost` then says which of the reader's events are gone, and is empty if none are. A page that " +
+				"reports a loss returns at once, even with BLOCK.",
+			"For example, `partition_id` 5 and `sequence` 90 in `lost` mean that the events 90, 91 and so on of partition " +
+				"5 are gone. Undo their effects, and then apply the events of the reply. If a subscription gets WRONGPOS, " +
+				"send EPREAD with RESUME and COUNT 0, undo the lost events, and subscribe again from the position in the " +
+				"reply.",
 			"The node merges the events of all selected buckets into [one order](../guarantees.md#order). So the read waits " +
 				"while one of these buckets is unavailable, and fails if that lasts. At a corrupt event, the read fails with " +
 				"READERR, whose text has a position from which you can read on without that event.",
 			"A read of one partition from a sequence returns no position. Continue after the last event's sequence, or at " +
 				"next_sequence if the read has a filter.",
-			"With WITHTRIMMED, a page has the field `trimmed` if it has passed over a trimmed event of a stream that has one " +
-				"of the filter's prefixes, or of any stream if there is no prefix. The field is the id of the first such " +
-				"stream. EVENTS and TAG make no difference, because a trimmed event loses its name and its tags. If the " +
-				"read names a single partition key, only the streams with that key count. A page with `trimmed` returns at " +
-				"once, even with BLOCK, and its position is behind the trimmed event.",
-			"WITHTRIMMED never reports an event that was erased by EERASE or by ETRIM with ERASE, whether before or after " +
-				"its trim. Nor does it report the streams of snapshots, whose ids begin with `snapshot-` or have the form " +
-				"`{App}snapshots-ID`.",
+			"A read skips trimmed events silently, unless you add WITHTRIMMED. A page that has skipped such an event then " +
+				"has the field `trimmed`, which is the stream id of the first one. That page returns at once, even with " +
+				"BLOCK, and its position lies after the trimmed event.",
+			"If the filter has prefixes, WITHTRIMMED reports only streams with one of them. If the read names a single " +
+				"partition key, it reports only streams with that key. EVENTS and TAG don't narrow the report, because a " +
+				"trimmed event has lost its name and its tags.",
+			"WITHTRIMMED never reports an event that was erased by EERASE or by ETRIM with ERASE, even if the event was " +
+				"also trimmed before or afterwards. Nor does it report the streams of snapshots, whose ids begin with " +
+				"`snapshot-` or have the form `{App}snapshots-ID`.",
 			"A user who may delete but not read can send EPREAD only with COUNT 0, to get a position for EDELETED.",
 			noteBlock,
 			notePages,

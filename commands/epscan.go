@@ -25,8 +25,9 @@ var EPScan = Module{
 			"Both ends are inclusive. If the start is above the end, the range is empty.",
 			"With a filter, EPSCAN finds the newest matching events, so its range must go backwards, as `+ -` does. While " +
 				"has_more is true, ask for the next page with the range `<next_start> -`, where next_start is a field of the " +
-				"reply. To read forward with a filter, use EPREAD. To append only if no further event has matched since this " +
-				"scan, give the first page's next_sequence as the FROM of a [condition](#etappend).",
+				"reply. To read forward with a filter, use EPREAD.",
+			"After such a scan, you can append on the condition that no matching event has been stored since. To do so, " +
+				"give the first page's next_sequence as the FROM of a [condition](#etappend).",
 			noteBackwards,
 			notePages,
 		}, notesFilter...),

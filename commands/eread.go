@@ -28,8 +28,9 @@ var ERead = Module{
 			argPacked,
 		},
 		Notes: []string{
-			"If the read starts at LATEST, a time or a position, the page and each of its events have a position, from which " +
-				"you continue. After a restore, such a position may get WRONGPOS, and RESUME works as with [EPREAD](#epread).",
+			"If the read starts at LATEST, a time or a position, the page and each of its events have the field " +
+				"`position`. To continue, pass the page's position as FROM. If a restore has lost events before that " +
+				"position, the read fails with WRONGPOS, unless you add RESUME, which [EPREAD](#epread) explains.",
 			noteBlock,
 			notePages,
 			noteTrimmed,
@@ -48,9 +49,9 @@ var argBlock = Arg{
 }
 
 const noteBlock = "With BLOCK, a read that finds no event waits for one. It returns an empty page when the time is " +
-	"up, or when the node shuts down. The replies to later commands of the connection wait, too. Meanwhile, an EACK " +
-	"still takes effect, and subscriptions still push events. So use a separate connection, whose " +
-	"[timeout](../guides/redis-libraries.md) is longer than BLOCK."
+	"up, or when the node shuts down. While the read waits, the replies to the connection's later commands wait, too, " +
+	"although an EACK still takes effect, and subscriptions still push events. So give a read with BLOCK a connection " +
+	"of its own, whose [timeout](../guides/redis-libraries.md) is longer than BLOCK."
 
 type eread struct{ pullCommand }
 

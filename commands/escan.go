@@ -49,15 +49,17 @@ var (
 const noteBackwards = "ESCAN and EPSCAN read backwards if the range starts with + or ends with -, as `+ -` does. If " +
 	"such a page ends with version or sequence 42, ask for the next page with the range `41 -`."
 
-const notePages = "A read returns its events in pages. While the reply's has_more is true, read again, from after " +
-	"the last event. COUNT has no upper limit, but a page ends before it would exceed the setting reply.max_bytes. If " +
-	"the reply has a position or a next_sequence, continue from there. Such a page may be empty although has_more is " +
-	"true, because the node has skipped many filtered or trimmed events. Any other page is empty only if no event is " +
-	"left, or COUNT is 0."
+const notePages = "A read returns its events in pages. While the reply's `has_more` is true, read again. Continue " +
+	"from the reply's `position` or `next_sequence` if it has one, and otherwise from after its last event. A position " +
+	"is an opaque string that says how far the read has come. COUNT has no upper limit, but a page ends before it " +
+	"would exceed the setting reply.max_bytes.\n\n" +
+	"A page with `position` or `next_sequence` may be empty although `has_more` is true, because the node has skipped " +
+	"many events that are trimmed or don't match the filter. Any other page is empty only if no event is left, or " +
+	"COUNT is 0."
 
-const noteTrimmed = "The page of a trimmed stream also has first_version, the oldest version that is kept. The " +
-	"page's has_more may be true although only trimmed events follow. While the log is corrupt, first_version may be " +
-	"too low: it may name an event in the corrupt part that has already expired."
+const noteTrimmed = "The page of a trimmed stream also has first_version, the oldest version that is kept. Such a " +
+	"page's has_more may be true although only trimmed events follow. If a part of the bucket's log is corrupt, " +
+	"first_version may be too low, and name an event in that part which a retention policy has already deleted."
 
 // escan is one ESCAN in flight. Its Page is the sink of the query: the store hands it each event that it reads.
 type escan struct {

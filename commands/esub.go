@@ -28,10 +28,10 @@ var ESub = Module{
 			argWindow,
 		},
 		Notes: append([]string{
-			"FROM MAP gives each stream its own first version, as in `user-1=10`. A subscribed stream without a pair starts " +
-				"at LATEST, and a pair for any other stream is ignored. A stream id may contain =, because the version follows " +
-				"the last = of the pair. If you subscribe to one stream id under several partition keys, give one pair for all " +
-				"of them, or a pair for each, in the order of the keys.",
+			"FROM MAP gives each stream its own first version, as in `user-1=10`. A stream for which you give no such pair " +
+				"starts at LATEST. A pair for a stream that you don't subscribe to is ignored. A stream id may contain =, " +
+				"because the version follows the last = of the pair. If you subscribe to one stream id under several " +
+				"partition keys, give one pair for all of them, or a pair for each, in the order of the keys.",
 			"A stream whose id is FROM, WINDOW or PARTITION_KEY must come first, or the node takes the id for an option.",
 			noteTime,
 		}, notesSubscription...),
@@ -64,16 +64,16 @@ var notesSubscription = []string{
 		"connection accepts only ESUB, EPSUB, EACK, EUNSUB, PING, RESET and QUIT. redis-cli may send any command, but " +
 		"prints the events only with the reply to its next one. To watch events as they come, use [sierradb " +
 		"tail](tools.md#tail).",
-	"While one of its buckets is unavailable, the whole subscription pauses. If the outage lasts, the node ends the " +
-		"subscription. To let the subscription wait instead, and resume without a gap, first send CLIENT " +
-		"KEEP-SUBSCRIPTIONS ON. That is the default for a client that has sent CLIENT SETINFO LIB-NAME redis-rs.",
+	"If a subscription reads from several buckets, and one is unavailable, the whole subscription pauses. If the " +
+		"outage lasts, the node ends the subscription. To let the subscription wait instead, and resume without a gap, " +
+		"first send CLIENT KEEP-SUBSCRIPTIONS ON. ON is the default for the Rust library redis-rs, which the node " +
+		"recognizes by CLIENT SETINFO LIB-NAME.",
 	"A subscription ends with EUNSUB, with RESET, or when the connection closes. If the node ends it, the client gets " +
-		"the push `[closed, id, cursor of the next event, reason, from]`. To resume, subscribe again with the last element " +
-		"as FROM. That element is a position if the subscription has started at one. Otherwise it has the versions or " +
-		"sequences for FROM MAP.",
-	"If the next event is corrupt, the node ends the subscription with the reason READERR. The error's text says where " +
-		"to subscribe if you want to skip that event: at a position, or, once the server has restarted, at a version or " +
-		"sequence.",
+		"the push `[closed, id, cursor of the next event, reason, from]`. To resume, subscribe again with that push's " +
+		"`from` as FROM. If the subscription was started at a position, `from` is a position. Otherwise it has the " +
+		"versions or sequences to give after FROM MAP.",
+	"If the next event is corrupt, the node ends the subscription with the reason READERR. To skip that event, " +
+		"subscribe again from the position, version or sequence that the error's text gives after the words `go on from`.",
 }
 
 const returnsSubscription = "The id of the subscription, a UUID as a simple string. The push `[subscribe, id, number " +

@@ -41,28 +41,33 @@ var ETAppend = Module{
 			}},
 		},
 		Notes: []string{
-			"**A condition sees only the partition of the key.** [tags.md](../guides/tags.md) explains conditions " +
-				"and their pitfalls.",
-			"The node checks each condition, because one with a wrong key, prefix, tag or name would let every append " +
-				"pass. The append fails with INVALIDARG unless three things hold: all new events' streams have the " +
-				"partition key in braces, each PREFIX contains that key in braces, and at least one new event matches the " +
-				"filter. A store with one partition needs no PREFIX. Write UNCHECKED for a rule that is about other events, " +
-				"such as \"ship unless cancelled\".",
-			"To make a decision depend on what you have read, read the partition with EPREAD and a filter, from a sequence " +
-				"until has_more is false. Then append with the same filter after UNLESS, and with the last page's next_sequence " +
-				"as FROM. The append fails with MATCHED if a matching event was stored after your read: then read and decide " +
-				"again. A FROM above the partition's next sequence fails with WRONGPOS.",
+			"**A condition sees only the events of one partition**, the one that the append's partition key selects. " +
+				"[tags.md](../guides/tags.md) explains conditions and their pitfalls.",
+			"A condition with a wrong key, prefix, tag or name would never match, and so would let every append pass. The " +
+				"node therefore refuses a condition with INVALIDARG unless all of these hold:\n\n" +
+				"- The partition key is the key in braces of each new event's stream.\n" +
+				"- The filter has a PREFIX, and each PREFIX contains that key in braces. A store with one partition needs no " +
+				"PREFIX.\n" +
+				"- At least one of the new events matches the filter.",
+			"UNCHECKED turns these checks off. Use it for a rule whose filter matches none of the new events, such as " +
+				"\"ship unless cancelled\".",
+			"To append only if nothing has changed since your read, first read the partition with EPREAD and a filter. " +
+				"Start at a sequence, such as 0, and read until has_more is false. Then append with the same filter after " +
+				"UNLESS, and with the last page's next_sequence as FROM. If a matching event was stored after your read, the " +
+				"append fails with MATCHED, and you read and decide again. A FROM above the partition's next sequence fails " +
+				"with WRONGPOS.",
 			"UNLESS without a filter matches every event of the partition. A condition does not see the new events of its own " +
 				"command. A retry with the same event ids succeeds, because the node checks the ids before the condition.",
 			"**A condition does not see deleted events.** So once you delete the event that has registered an e-mail address, " +
 				"that address can be registered again.",
 			"A condition may have 256 names and tags, and its search fails with TOOLARGE if it needs [too many " +
-				"reads](limits.md). Select by tag or name, and not only by a long prefix, because the index knows a prefix only " +
-				"up to its first `-` or `}`.",
+				"reads](limits.md). To keep the search short, give the filter a tag or an event name. A long prefix alone " +
+				"does not help, because the node's index has only the part of a stream id up to its first `-` or `}`.",
 			"With UNLESS, the user also needs the rights that EPREAD would need for the same filter.",
-			"The rules of [EMAPPEND](#emappend) apply. TAG and UNLESS are options here, too, so only the first event can go " +
-				"to a stream with such an id. Write TAG before each tag, because there is no option TAGS. If the key is a UUID, " +
-				"the node would take TAGS for the stream id of a further event, so it refuses that id.",
+			"The rules of [EMAPPEND](#emappend) apply. TAG and UNLESS are options here, too, so only the first event can " +
+				"go to a stream with the id TAG or UNLESS.",
+			"Write TAG before each tag, because there is no option TAGS. The node refuses the word TAGS where it would " +
+				"otherwise take it for the stream id of a further event.",
 			noteTags,
 			noteDue,
 			noteRetry,

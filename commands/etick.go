@@ -19,12 +19,14 @@ var ETick = Module{
 			"For example, read an order at node 1, and send ETICK there. Then append its invoice at node 2, with that tick as " +
 				"AFTER_TICK, and every reader gets the order first. You can also send ETICK with AFTER_TICK to node 2: once node " +
 				"2 has replied, all appends that it gets come after the order.",
-			"A client needs to keep only one tick. It first sends AFTER_TICK 0, and from then on the tick from the last " +
-				"reply. That tick may be a lower number than the one that was sent, but still stands for all the same events. If " +
-				"concurrent commands return several ticks, the client sends the highest.",
-			"AFTER_TICK never sets a node's clock, so a wrong tick does no harm to others. A node whose clock is behind the " +
-				"tick catches up by reading from its buckets, until its clock has reached the tick or all buckets have answered. " +
-				"The connection's later reads and appends wait meanwhile. If a bucket can't be read, the command fails with " +
+			"A client needs to keep only one tick. It sends AFTER_TICK 0 with its first command, and with each later one " +
+				"the tick from the last reply. A reply's tick may be a lower number than the tick that was sent, but it " +
+				"still stands for all events that the sent tick stood for. If concurrent commands return several ticks, the " +
+				"client keeps the highest.",
+			"A node never copies the tick of AFTER_TICK into its logical clock, so a wrong tick does no harm to other " +
+				"clients. If the node's logical clock is behind the given tick, the node reads from its buckets, which " +
+				"advances that clock. It stops when the clock has reached the tick, or all buckets have answered. Until " +
+				"then, the connection's later reads and appends wait. If a bucket can't be read, the command fails with " +
 				"UNAVAILABLE and stores nothing.",
 		},
 		Returns:  "A map with tick, a number below 2^63.",
@@ -39,9 +41,10 @@ var argAfterTick = Arg{
 	About: "the [tick](#etick) of an earlier reply from any node, or 0",
 }
 
-const noteAfterTick = "AFTER_TICK is for clients that use several nodes. A [tick](#etick) stands for the events that " +
-	"a node had acknowledged or shown when it gave out that tick. Readers get the new events after those events. The " +
-	"reply then has the field tick, which stands for the new events, too."
+const noteAfterTick = "AFTER_TICK keeps a cause before its effect when a client uses several nodes. Pass it a " +
+	"[tick](#etick) (a reading of a logical clock) that you have got from the node that you used before. Readers then " +
+	"get this append after all events that the other node had acknowledged or shown when it gave out the tick. The " +
+	"reply has a new tick in the field `tick`, which you pass to your next append."
 
 var afterTickWord = Keywords{"AFTER_TICK"}
 

@@ -32,8 +32,8 @@ var ETrim = Module{
 		Notes: []string{
 			"A trimmed stream keeps its version, even if no event is left. So ESVER and EXPECTED_VERSION behave as before, " +
 				"and the next event gets the next version. Events that are appended during the trim are kept.",
-			"With ERASE, the command also erases the events that earlier trims have deleted from the stream. Unless the " +
-				"limit spares all events that the stream ever had, it also erases " + noteSnapshots,
+			"With ERASE, the command also erases the events that earlier trims have deleted from the stream. If this trim " +
+				"or an earlier one has deleted any event of the stream, the command also erases " + noteSnapshots,
 			"Each trim waits for the earlier commands of its connection. To trim many streams, use several connections or " +
 				"EKEEP.",
 			noteDeleted,
@@ -50,9 +50,10 @@ var ETrim = Module{
 const noteSnapshots = "all [snapshots](../guides/aggregates.md#snapshots) of the stream, for which the user needs no " +
 	"further right."
 
-const noteDeleted = "After the reply to ETRIM or EERASE, no new read returns the deleted data. Compaction removes it " +
-	"from the files later. To learn [when that is done](../guides/deletion-and-retention.md), pass the reply's position " +
-	"to EDELETED. Both commands are safe to repeat after TIMEOUT. Like an append, a deletion needs only a quorum."
+const noteDeleted = "After the reply to ETRIM or EERASE, no new read returns the deleted data. The data stays in the " +
+	"files until a later compaction rewrites them. To learn [when that is done](../guides/deletion-and-retention.md), " +
+	"pass the reply's position to EDELETED. ETRIM and EERASE are safe to repeat after the error TIMEOUT. Like an " +
+	"append, a deletion needs only a majority of the replicas."
 
 // recordErrors are those of a command that reads, and then appends to the own partition of a bucket.
 var recordErrors = inTableOrder([]Code{Busy, DiskFull, ReadOnly, Timeout}, readErrors)

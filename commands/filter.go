@@ -40,35 +40,39 @@ var notesFilter = []string{
 		"[TAG <tag> ...]`. An event matches if its stream id has one of the prefixes, and the event matches at least one " +
 		"item. To match an item, it needs one of the item's names and all of the item's tags. A filter may have 64 " +
 		"prefixes and 64 items. If it uses TAG or OR, it may have 256 names and tags in all.",
-	"The position of a filtered read also moves past the events that do not match. So that position is valid only with " +
-		"the same filter, and gets INVALIDARG with another. The order of the filter's parts does not matter. The position " +
-		"of an unfiltered read is valid with any filter. To convert a stored position for a new filter, send it to EPREAD " +
-		"with REFILTER, the new filter and COUNT 0, and keep the position in the reply. No read goes back for the events " +
-		"that the old filter has skipped.",
+	"The position that a filtered read returns lies past the events that the filter has skipped. So it is valid only " +
+		"with the same filter, whose parts may come in any order. A read with that position and another filter fails " +
+		"with INVALIDARG. The position of an unfiltered read is valid with any filter.",
+	"To use a stored position with a new filter, send it to EPREAD with REFILTER, the new filter and COUNT 0. Then " +
+		"keep the position in the reply. Reads from there don't go back for the events that the old filter has skipped.",
 	"The node has an index of names, tags and categories. A category is a stream id up to and including its first `-` " +
 		"or `}`, such as `order-`. Events that the index can't rule out have to be read and skipped, which is slower. So " +
 		"write the whole category, as in `PREFIX order-`, and not `PREFIX order`. The index does not help with the name " +
 		"`$erased`, nor with more than 256 names.",
 	"EPREAD limits how far it searches for one page. So a page may be empty and have has_more true although no further " +
-		"event matches. EPREAD ends the page after skipping about 30 MB of events. In that sum, a trimmed event counts as " +
-		"256 bytes, and a lookup in the index as 2 KB. With BLOCK, EPREAD also ends the page after 5 seconds of skipping.",
-	"In an EPSUB with a filter, the cursor always counts the delivered events, and is never a sequence. The pushes have " +
-		"positions even with FROM 0 or FROM LATEST. When the node has skipped events that don't match, it sends the push " +
-		"`[passed, id, cursor of the next event, position]`, so that the reader can store its progress. That push needs no " +
-		"EACK. While the WINDOW is full, the node skips nothing.",
-	"The push `passed` comes within a tenth of a second if up to 8 readers with filters wait for new events of one " +
-		"bucket. If more readers wait, 160 of them get that push each second, so the last of 1,000 waits about 6 seconds. " +
-		"Matching events are never delayed.",
+		"event matches. EPREAD ends the page after skipping about 30 MB of events. Toward these 30 MB, a trimmed event " +
+		"counts as 256 bytes, and a lookup in the index as 2 KB. With BLOCK, EPREAD also ends the page after 5 seconds " +
+		"of skipping.",
+	"An EPSUB with a filter differs from other [subscriptions](#subscriptions) in two ways. The cursor, by which you " +
+		"acknowledge an event, is a count of the delivered events, and never a sequence. And each event comes with its " +
+		"position, even with FROM 0 or FROM LATEST.",
+	"When such a subscription has skipped events that don't match, the node pushes `[passed, id, cursor of the next " +
+		"event, position]`, so that the subscriber can store its progress. That push needs no EACK. While the " +
+		"subscription's WINDOW is full of unacknowledged events, the node skips no events.",
+	"The node limits how often it pushes `passed`. If up to 8 readers with filters wait for new events of one bucket, " +
+		"each gets the push within a tenth of a second. If more wait, the node serves 160 of them a second, so the last " +
+		"of 1,000 waits about 6 seconds. Matching events are never delayed.",
 	"The user needs the right to read each prefix of the filter. A filter without a prefix needs `read=*`.",
 }
 
 const noteTime = "FROM TIME starts at the first event that was stored at or after the given time, in milliseconds " +
-	"since 1970. It refuses a number of ten digits, which is probably in seconds. " +
-	"If there is no such event yet, it is the same as LATEST. It goes by the event's [commit " +
-	"time](../guides/deletion-and-retention.md#commit-times), and not by its timestamp. Events without a commit time, " +
-	"such as those that were [imported into an empty store](../guides/import-export.md#file-format), go by " +
-	"their timestamps, unless their bucket has an earlier commit time than the given time. If the timestamps don't " +
-	"ascend, the read may miss some of these events."
+	"since 1970. What counts is the event's [commit time](../guides/deletion-and-retention.md#commit-times), and not " +
+	"its timestamp. If there is no such event yet, the read starts at the end, as with LATEST. A time of ten digits is " +
+	"refused, because it is probably in seconds.\n\n" +
+	"A bucket may begin with events that have no commit time, such as those that were [imported into an empty " +
+	"store](../guides/import-export.md#file-format). If the given time is not after the bucket's first commit time, " +
+	"the node looks for the start among these events by their timestamps. If the timestamps don't ascend, the read may " +
+	"miss some of these events."
 
 var filterWords = Keywords{"PREFIX", "EVENTS", "TAG", "OR"}
 

@@ -26,8 +26,8 @@ var InfoText = Module{
 				About: "names of sections, in any case; all, default and everything stand for all sections"},
 		},
 		Notes: []string{
-			"Each line is name:value, and an unknown section is empty. The sections are server, clients, persistence, " +
-				"replication, cluster, keyspace, store, memory and stats.",
+			"Each line of the reply has the form name:value. If you ask for an unknown section, you get no lines for it. " +
+				"The sections are server, clients, persistence, replication, cluster, keyspace, store, memory and stats.",
 		},
 		Returns:  "Text. docs/reference/commands.md has the fields.",
 		Examples: []string{"INFO", "INFO server"},

@@ -34,7 +34,8 @@ func (c *pullCommand) init(s event.Selection) {
 
 var argResume = Arg{
 	Name: "resume", Token: "RESUME", Type: "pure-token", Optional: true,
-	About: "accept a position whose events a restore or ECLUSTER RECOVER has lost, and report the loss in the field lost",
+	About: "read on even if a restore or ECLUSTER RECOVER has lost events before the position, and report the loss in " +
+		"the field `lost`",
 }
 
 var argRefilter = Arg{
