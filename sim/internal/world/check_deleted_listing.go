@@ -15,10 +15,9 @@ import (
 
 // Listing is what the pages of one such list have in common.
 type Listing struct {
-	IsComplete bool // its last page has come
-
 	position string
 	first    *Request
+	horizons []Horizon // of first, by partition, as they were at its reply
 	listed   map[*model.Record]bool
 }
 
@@ -46,6 +45,9 @@ func (ck *PositionChecker) CheckListing(req *Request) *model.Violation {
 	if ck.Model.SkipsAfterLoss() {
 		return nil
 	}
+	for p := len(l.horizons); p < ck.Knobs.Partitions; p++ {
+		l.horizons = append(l.horizons, req.HorizonOf(event.PartitionID(p)))
+	}
 	for i := range streams {
 		r := ck.listedIn(&streams[i])
 		if r == nil || !r.IsDeleted() || !strings.HasPrefix(r.Stream, req.Selection.Prefix) {
@@ -54,7 +56,6 @@ func (ck *PositionChecker) CheckListing(req *Request) *model.Violation {
 		l.listed[r] = true
 	}
 	if !more {
-		l.IsComplete = true
 		return ck.checkNoneUnlisted(req)
 	}
 	if c := ck.w.Clients[req.Client]; c.QueueOnly || !ck.w.Healed {
@@ -87,7 +88,7 @@ func (ck *PositionChecker) checkNoneUnlisted(last *Request) *model.Violation {
 			ck.Checked("D11 listed")
 			counts := func(d model.Deleter) bool {
 				return d.Holds() && !reached.perhaps(log.Entries[d.Entry-1].Records[0]) &&
-					l.first.HorizonOf(r.Partition).Sees(d) && last.HorizonOf(r.Partition).Sees(d)
+					l.horizons[r.Partition].Sees(d) && last.HorizonOf(r.Partition).Sees(d)
 			}
 			fromHere := ck.Model.Streams[r.StreamKey()].Records[r.Version:]
 			isMissing := !l.listed[r] && counts(r.Erased) || !slices.ContainsFunc(fromHere, isListedTrim) && counts(r.Trimmed)
