@@ -16,9 +16,9 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} gives no metrics"
           description: >-
-            If /readyz of that node answers, check the password and the TLS settings of Prometheus. Otherwise read the
-            node's log, and start it again. The alert also fires for a node that keeps crashing, and has missed most
-            scrapes of the last ten minutes.
+            If /readyz of that node answers, the node is running, so check the password and the TLS settings of
+            Prometheus. Otherwise read the node's log, and start it again. The alert also fires for a node that keeps
+            crashing, and has missed most scrapes of the last ten minutes.
 
       # A pod that is deleted or pending is no target, so it has no series up. While one node is left, that node reports
       # the others. The range ends the alert for a store that was removed on purpose.
@@ -33,7 +33,7 @@ groups:
           description: >-
             Start the nodes again. On Kubernetes, look for pods that are pending or deleted. If the nodes run, check the
             service discovery of Prometheus. If you have removed the store or renamed its job, silence this alert for a
-            day. It ends a day after the last scrape, even if the store is still gone.
+            day. The alert ends a day after the last scrape, even if the store is still gone.
 
       # One metric stands for each label that the rules or the dashboard use.
       - alert: SierraLabelsRenamed
@@ -55,8 +55,8 @@ groups:
         annotations:
           summary: "The job {{ $labels.job }} overwrites labels of the server, so other alerts may be wrong or missing"
           description: >-
-            Set honor_labels to true in that job of Prometheus. The job gives its targets a label that the server uses
-            too, such as group, role or state.
+            Set honor_labels to true in that job of Prometheus. The job adds a label that the server uses too, such as
+            group, role or state. Without honor_labels, Prometheus renames the server's label, and the rules miss it.
 
       # A node that is cut off knows no leader while the others serve, so all have to say so.
       - alert: SierraNoLeader
@@ -76,9 +76,9 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} may have lost acknowledged events, and its buckets wait for a node that is down"
           description: >-
-            Start the node that is down, which sierradb status names. Only if it will never come back, send ECLUSTER
-            ACCEPT-LOSS to the waiting node, which gives up the events that only the absent node has. See "A bucket
-            waits for a node" in docs/operating/failures.md.
+            Start the node that is down, which sierradb status names. Only if that node will never come back, send
+            ECLUSTER ACCEPT-LOSS to the waiting node. That command gives up the events that only the absent node has.
+            See "A bucket waits for a node" in docs/operating/failures.md.
 
       - alert: SierraLogsDiffer
         expr: sierradb_log_differs_at_entry > 0
@@ -89,8 +89,8 @@ groups:
             The log of bucket {{ $labels.bucket }} on {{ $labels.instance }} differs from that of another node,
             from entry {{ $value | printf "%.0f" }} on
           description: >-
-            Start all nodes, and compare both histories before you replace a node. See "A replica has diverged" in
-            docs/operating/failures.md.
+            Start all nodes, and compare the events in the two logs before you replace a node. See "A replica has
+            diverged" in docs/operating/failures.md.
 
       # A copy that is refused at its start does not last a minute.
       - alert: SierraCopyRunning
@@ -110,9 +110,10 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} serves a store of its own at the address of a cluster's node"
           description: >-
-            If this server was restored to replace the cluster that calls it, keep it running, and stop the old
-            machine that sierradb status names. Only if that cluster is still in use, stop this server, keep its
-            directory, and let the machine join with a new one. See "Replace a node" in docs/operating/cluster.md.
+            Nodes of a cluster keep calling this server, which has a different store. If you have restored this server
+            to replace that cluster, keep it running, and stop the old machine that sierradb status names. Only if the
+            cluster is still in use, stop this server, keep its data directory, and let the machine join the cluster
+            with a new directory. See "Replace a node" in docs/operating/cluster.md.
 
       # A node that is cut off misses all others, so the majority decides. A node without replicas endangers no bucket.
       - alert: SierraNodeGone
@@ -202,8 +203,8 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is not voting: do not stop another node"
           description: >-
-            Stop no other node. Check with sierradb status that this one is catching up, and start any node that is
-            down, which it may be waiting for.
+            Stop no other node. Check with sierradb status that this node is catching up. If another node is down, start
+            it, because this node may be waiting for it.
 
       - alert: SierraEventsLost
         expr: sierradb_holes + sierradb_partitions_damaged > 0
@@ -294,8 +295,8 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has not checked all of its files for 45 days"
           description: >-
-            Look for read errors in the node's log. If the node has more than 10 TB, or scrub.days is above 30, raise
-            the threshold of this alert.
+            Look for read errors in the node's log. If the node has more than 10 TB, or scrub.days is above 30, a
+            complete check can take that long, so raise the threshold of this alert.
 
       # Replicas that move here fill the disk faster than appends will.
       - alert: SierraDiskFilling
@@ -321,8 +322,8 @@ groups:
           summary: "Replicas fill more than 70% of the disk of {{ $labels.instance }}"
           description: >-
             Enlarge the disks, add nodes, or delete events that you no longer need. The cluster moves no replica to a
-            disk that would then be more than 80% full, so above that, only a larger disk can replace a dead one. See
-            "Disk space" in docs/operating/sizing.md.
+            disk that would then be more than 80% full. So once the replicas fill 80% of this disk, you could replace it
+            only with a larger one. See "Disk space" in docs/operating/sizing.md.
 
       - alert: SierraDiskLow
         expr: sierradb_disk_free_bytes < 2 ^ 30
@@ -345,8 +346,8 @@ groups:
         annotations:
           summary: "A consumer of {{ $labels.user }} is behind, and does not catch up"
           description: >-
-            Find the reader on the console's page Consumers, or with ECLUSTER READERS. Read the log of its program,
-            and restart that. See "Stuck readers" in docs/operating/monitoring.md.
+            Find the reader on the console's page Consumers, or with ECLUSTER READERS. Read the log of the reader's
+            program, and restart that program. See "Stuck readers" in docs/operating/monitoring.md.
 
       # The range bridges the pauses of a program that is restarted again and again. Only a read model reports a code.
       - alert: SierraConsumerStuck
@@ -360,10 +361,10 @@ groups:
             The reader {{ $labels.name }} of {{ $labels.user }}
             {{ with $labels.code }}fails with {{ . }}{{ else }}gets events, and does not get past them{{ end }}
           description: >-
-            Run sierradb status as an admin, or open the console. For a read model, both name the event, the error and
-            the remedy, which for STUCK is to correct the model. For another reader, they name the first event that it
-            lacks: look for that in the reader's log, and fix its handler.
-            See "Stuck readers" in docs/operating/monitoring.md.
+            Run sierradb status as an admin, or open the console. If the reader is a read model, you see the event, the
+            error and the remedy. The error STUCK means that you must correct the model. For any other reader, you see
+            the first event that it has not got past. Look for that event in the reader's log, and fix its handler. See
+            "Stuck readers" in docs/operating/monitoring.md.
 
       # A node that is cut off hears nothing of the archive, so all have to say so.
       - alert: SierraBackupFailing
@@ -484,8 +485,8 @@ groups:
         annotations:
           summary: "Deleted events stay in the files of {{ $labels.instance }}: EDELETED says why"
           description: >-
-            Send EDELETED with the latest position, and follow the reason that it gives for that node. See "A deletion
-            is not done" in docs/operating/troubleshooting.md.
+            Send EDELETED with the latest position. Its reply says why that node still has the events, so remove that
+            cause. See "A deletion is not done" in docs/operating/troubleshooting.md.
 
       - alert: SierraDeletionsNearLimit
         expr: sierradb_deletions_memory_bytes > 0.8 * (sierradb_deletions_memory_limit_bytes > 0)
@@ -529,7 +530,7 @@ groups:
           summary: "Group {{ $labels.group }} is behind, and does not catch up"
           description: >-
             Check with EGROUP CONSUMERS that the group has workers, and with EGROUP PENDING whether one of them hangs.
-            Otherwise add workers. See "Watch a group" in docs/operating/consumer-groups.md.
+            If its workers are running normally, add more. See "Watch a group" in docs/operating/consumer-groups.md.
 
       - alert: SierraGroupPaused
         expr: max by (job, group) (max_over_time(sierradb_group_paused[2m])) > 0
@@ -538,9 +539,9 @@ groups:
         annotations:
           summary: "Group {{ $labels.group }} has been paused for 15 minutes"
           description: >-
-            The log of the node that took the command says who has paused the group. If an operator has, send EGROUP
-            RESUME when the cause is fixed. If the workers keep pausing it, check the service that they call. See
-            "Pause a group" in docs/operating/consumer-groups.md.
+            The node that received EGROUP PAUSE has logged who sent it. If that was an operator, send EGROUP RESUME when
+            the cause is fixed. If the workers keep pausing it, check the service that they call. See "Pause a group" in
+            docs/operating/consumer-groups.md.
 
       - alert: SierraGroupPostpones
         expr: max by (job, group) (sierradb_group_delayed_seconds) > 3600
@@ -559,8 +560,9 @@ groups:
         annotations:
           summary: "Group {{ $labels.group }} is full of delayed events or held streams, and delivers no others"
           description: >-
-            End the delays with EGROUP RETRY, and replay or discard the parked events. For timeouts, use a group with
-            AFTER in place of delays. See "Come again later" in docs/guides/consumer-groups.md.
+            Deliver the delayed events now with EGROUP RETRY, and replay or discard the parked events. If your handlers
+            postpone every job, as for a deadline, give the group a delay with AFTER instead. See "Come again later" in
+            docs/guides/consumer-groups.md.
 
       - alert: SierraGroupParks
         expr: max by (job, group) (sierradb_group_parked_events) > 0
@@ -580,7 +582,8 @@ groups:
           summary: "Group {{ $labels.group }} delivers nothing of the streams that its parked events hold back"
           description: >-
             Replay or discard the events that EGROUP PARKED lists. If the jobs of a stream are independent, send EGROUP
-            UPDATE with ONPARK OVERTAKE for later ones. See "Parked events" in docs/operating/consumer-groups.md.
+            UPDATE with ONPARK OVERTAKE, so that events which are parked in future don't hold back their streams. See
+            "Parked events" in docs/operating/consumer-groups.md.
 
       - alert: SierraGroupMisses
         expr: delta(max by (job, group) (sierradb_group_missed_events)[1h:1m]) > 0
@@ -608,8 +611,8 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot use its file of users or its certificate"
           description: >-
-            Correct the mistake that the node's log names. Do that before you restart the node, which goes on with the
-            previous file only until then.
+            Correct the mistake that the node's log names. The running node still uses the last valid file, but it can't
+            start with the faulty one, so correct the file before you restart the node.
 
       - alert: SierraJournalFailed
         expr: sierradb_journal_failed > 0

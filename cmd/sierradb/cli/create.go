@@ -46,14 +46,19 @@ lack events of the old cluster. So the command then needs --ends or
 --accept-loss. With --ends, it checks that the database has every event,
 deletion, retention policy and group of the old nodes, even those that were
 never acknowledged. FILE may lack some old nodes, as long as the nodes in it
-have a majority of each bucket's voting replicas. After an undo of a deletion,
-the check passes, but warns that trimmed events may be back.
+have a majority of each bucket's voting replicas.
 
-That check leaves out the progress of consumer groups, and the trims that the
-restored retention policies will repeat. With keep.paused they repeat nothing,
-so the command warns that a client's last trims may be missing. The check does
-not notice whether a deletion was undone, in the database or on the old nodes.
-After a change of bucket.count that is no split, it covers only the events.
+The check of --ends has these limits:
+  - It leaves out the progress of consumer groups.
+  - It leaves out the trims that the restored retention policies will repeat. If
+    keep.paused is set, the policies repeat nothing, so the command warns that a
+    client's last trims may be missing.
+  - If the restore had --undo-since, --until or --before, the check leaves out
+    all trims and retention policies, and warns that trimmed events may be back.
+  - If the restore has changed bucket.count other than by a split, the check
+    covers only the events.
+
+The check fails if the old nodes have had an undo that the database lacks.
 
 With --ends, the new cluster keeps the old replication factor. If you have set
 replication.factor to another value, the command uses that, and warns.

@@ -15,13 +15,15 @@ const metricsHead = `<!-- Printed by "make golden PKG=./cmd/sierradb/cli" from t
 Each node serves these metrics at ~/metrics~, and [Monitoring](../operating/monitoring.md#alerts) shows how to collect
 them. All names begin with ~sierradb_~, which the tables leave out. A node also has the usual metrics of a Go process.
 
-Each node reports its own view, and "here" in the tables means on that node. If a bucket does not answer within half a
-second, the node reports the bucket's last known state, and repeats the last lags of readers and groups. The metric
-~state_age_seconds~ shows the age of that state. ~/readyz~, ~INFO~ and ~sierradb status~ use it, too, whereas the lags
-in ~CLIENT LIST~ leave such a bucket out.
+Each node reports its own view, and "here" in the tables means on that node.
 
-Scrape as a user without rights to any stream, which gets all series. So do an admin and a user with ~read=*~. Any other
-user gets only the series of its own work and readers, and of the consumer groups that it may use or inspect.
+If a bucket does not answer within half a second, the node reports the bucket's last known state, and the last known
+lags of its readers and groups. The metric ~state_age_seconds~ shows how old that state is. ~/readyz~, ~INFO~ and
+~sierradb status~ use the last known state, too. Only the lags in ~CLIENT LIST~ leave such a bucket out.
+
+Let Prometheus log in as a user that has no right to any stream. The server gives all series to such a user, to an
+admin, and to a user with ~read=*~. Any other user gets only the series about its own work and readers, and about the
+consumer groups that it may use or inspect.
 
 To see what Prometheus gets, run ~curl http://localhost:9090/metrics~. With users and TLS, use ~https://~, and add
 ~-u monitor --cacert ca.crt~. redis_exporter works, too, but exports only the figures that SierraDB has in common with
@@ -37,16 +39,18 @@ var metricTopics = []struct{ title, pattern, note string }{
 			"[a budget](../operating/troubleshooting.md#clients-wait-for-memory) that all clients of a node share. " +
 			"If ~memory_lent_bytes~ reaches ~memory_budget_bytes~, clients wait."},
 	{"Users", `user_`, "A user's work is roughly the number of events that it appends and reads. " +
-		"[Limit a user](../operating/security.md#limit-a-user) explains it, and the limits ~rate=~ and ~connections=~."},
+		"[Limit a user](../operating/security.md#limit-a-user) explains how work is counted, and the " +
+		"limits ~rate=~ and ~connections=~."},
 	{"Readers", `consumer|reader_`,
 		"A consumer is a connection that follows events, as that of a read model does. The metrics with the label " +
-			"~name~ exist only for [readers with a client name](../operating/monitoring.md#stuck-readers), and only for " +
-			"the 100 of each node that are in the worst state."},
+			"~name~ exist only for [readers with a client name](../operating/monitoring.md#stuck-readers), and each " +
+			"node reports only the 100 such readers that are in the worst state."},
 	{"Consumer groups", `group_`, "Only the node that leads bucket 0 reports these metrics, for the whole store."},
 	{"The disk", `sync_|queue_|disk_|journal_`, ""},
 	{"Corruption", `holes|partitions_damaged|buckets_mending|repairs_|scrub_|log_differs`, ""},
 	{"Deletions and clocks", `trimmed_|expiries_|deletions_|buckets_unswept|buckets_retention|commit_time`,
-		"Each node counts only what it has trimmed itself, so sum the two counters over the nodes."},
+		"In ~expiries_total~ and ~trimmed_events_total~, each node counts only its own trims, so sum each of them " +
+			"over the nodes."},
 	{"Nodes and moves", `node_|move|settled|buckets_at_zone|peer_|copy_running|other_store`,
 		"A move copies a replica to another node. The two counters ~peer_sent_*~ leave out the files that a move copies."},
 	{"Buckets and replicas", `buckets|copies|index_|leader_|unserved_|state_age|replica_`, ""},

@@ -84,9 +84,10 @@ such as ^sierradb.toml^: the shell empties that file before the command starts, 
 
 Before you restart a server, run ^sierradb config --check^ as the server's user. It opens the users file, the
 certificates, the secrets and the data directory as a start would. It exits with 1 if one of them can't be used, or if a
-certificate has expired. In a cluster, it also asks the running nodes whether this release can serve beside them. On
-Linux, it names the connected clients that the settings would [refuse](../operating/security.md#who-may-connect). It
-changes nothing, and may run while the server runs.
+certificate has expired. In a cluster, it also asks the running nodes whether they can work with this release. On Linux,
+it names the clients that are connected now, but that the new settings would
+[refuse](../operating/security.md#who-may-connect). The check changes nothing, so you can run it beside the running
+server.
 
 ## Sources
 
@@ -115,13 +116,14 @@ are those that Kubernetes makes for a service called sierradb, such as ^SIERRADB
 ^SIERRADB_PORT=tcp://...^.
 
 - **An empty flag or variable is refused** for ^auth.users^, ^backup.to^, the certificates and the cluster's secret,
-  because it mostly comes from a variable that is not set. For any other setting, it is refused if it would override a
-  value, such as that of the file. To run without a setting, leave it out.
+  because an empty value usually means that a shell variable was not set. For any other setting, an empty value is
+  refused only if it would override a value from another source, such as the file. To run without a setting, leave it
+  out.
 - **A size** is a number of bytes, or a number with the unit B, KiB, MiB or GiB. In a file, a size with a unit needs
   quotes.
 - **A relative path** begins at the server's working directory, even if it stands in a file. ^~^ is the home directory.
-- **Quotes and blanks around a value are ignored**, because ^docker --env-file^ passes them on. Only in ^cluster.name^
-  do they count as part of the value.
+- **Quotes and blanks around a value are ignored**, because ^docker --env-file^ passes them on. The exception is
+  ^cluster.name^, where they are part of the value.
 - **The file** may be in UTF-8, or in UTF-16 with a byte order mark. It may have the line ends of any system.
 
 ## Settings
@@ -139,6 +141,7 @@ With an IPv4 address such as the default ^0.0.0.0:9090^, the server listens only
 If root runs the server or a tool, the files that it creates belong to the owner of their directory, and not to root.
 
 A node of a cluster that starts without a users file waits up to 3 seconds, to learn whether the other nodes have users.
+If they do, it does not report itself as ready.
 
 Once a node has started, [^/readyz^](../operating/monitoring.md#probes) answers 503 only in these cases:
 
@@ -147,7 +150,8 @@ Once a node has started, [^/readyz^](../operating/monitoring.md#probes) answers 
 - It has hung for five seconds, in a sync of its disk or in one of its buckets.
 - It was started without a users file, although other nodes have one.
 
-HAProxy's default check, ^OPTIONS /^, gets the same answer as ^/readyz^. Both probes also accept the method ^OPTIONS^.
+HAProxy's default check, ^OPTIONS /^, gets the same answer as ^/readyz^. The probes ^/readyz^ and ^/healthz^ accept the
+method ^OPTIONS^, too.
 
 SIGTERM and SIGINT shut the server down gracefully. It accepts no more connections, answers the pending commands, gives
 clients 5 seconds to read their replies, and closes the directory. With an archive, it also waits up to 3 seconds to
@@ -168,9 +172,9 @@ At each start, the server raises its limit of open files to the hard limit, whic
 is too low for both ^limits.connections^ and the files of the database, the server lowers ^limits.connections^, and logs
 a warning.
 
-To find how many open files the server needs at least, add up the rows of the table below. With a lower limit, the
-server refuses to start, and names the limit that it needs. With a limit just above that sum, it is slower. Leave room
-for the nodes and buckets that may come later.
+To find how many open files the server needs at least, add up the rows of the table below. If the hard limit is below
+that sum, the server refuses to start, and names the limit that it needs. If the limit is just above the sum, the server
+is slower. Leave room for nodes and buckets that you may add later.
 
 | for | open files |
 | --- | --- |
@@ -188,7 +192,7 @@ default limits allow.
 
 ### The scrub and the page cache
 
-The scrub is the background check of all checksums, which runs every ^scrub.days^. It must read each file from the disk,
-and not from the page cache. It uses direct I/O if the file system reports that it has it, as ext4 and XFS do from Linux
-6.1 on. Otherwise it evicts the file from the page cache.
+The scrub is the background check of all checksums, which runs every ^scrub.days^. To find corruption, it must read each
+file from the disk itself, and not from the page cache. So it uses direct I/O if the file system reports support for
+that, as ext4 and XFS do from Linux 6.1 on. Otherwise the scrub evicts the file from the page cache.
 `

@@ -69,23 +69,27 @@ Examples:
 `
 
 const clusterNotes = `
-You can safely interrupt each verb, and repeat it from any current copy of the
-directory. A verb asks before it stops the cluster, removes a node or deletes
-data. The command of 'on' continues after Ctrl-C. To end a tool such as prune,
-run: sierradb cluster on db1 systemctl stop 'sierradb-run-*'
+You can safely interrupt each verb, and run it again, also from another
+up-to-date copy of the cluster's directory. A verb asks before it stops the
+cluster, removes a node or deletes data.
+
+Ctrl-C does not stop a command that 'on' has started on a machine. To end such a
+command, such as a long prune on db1, run:
+sierradb cluster on db1 systemctl stop 'sierradb-run-*'
 
 status exits with 0 if it is safe to go on, and with 3 for the faults that
 'sierradb status --help' lists. Without --wait and --alive, it also exits with 3
 if a node has files from another copy of the directory, or if buckets lack
-replicas because a machine has not joined. Edits that you have not pushed, and
-machines that ssh does not reach, only get a note.
+replicas because a machine has not joined. For edits that you have not pushed,
+and for machines that ssh can't reach, status only prints a note.
 
 start, roll, retire and restore wait as 'sierradb status --wait' does, and say
 what they wait for. These verbs can succeed although buckets lack replicas
 because of full disks, so run status afterwards.
 
-roll prints for each node which release replaces which, and asks no question. A
-new release must first pass 'sierradb config --check' on every machine.
+roll prints the old and the new release of each node, and asks for no
+confirmation. It starts a new release only after that release has passed
+'sierradb config --check' on every machine.
 
 restore also takes the flags of 'sierradb restore', such as --undo-since or
 --set bucket.count=64. It keeps the replication factor. It has these steps:
@@ -94,27 +98,29 @@ restore also takes the flags of 'sierradb restore', such as --undo-since or
   - It stops all nodes, and locks their old directories, so that no server
     starts on them. The outage begins here.
   - It restores the archive on the first machine of cluster.join, and compares
-    the result with the old directories, to prove that no event is missing.
-    After an undo, that proof covers no trims and retention policies. After a
-    lost site, or with --before or --until, it would fail, so add --no-proof.
+    the result with the old directories, to prove that no event is missing. With
+    --undo-since, this proof leaves out trims and retention policies. The proof
+    would fail after a lost site, or with --before or --until, so add --no-proof
+    in these cases.
   - It starts all nodes, and the others copy their replicas from the first one.
 
-The first machine needs free space for all buckets. It also needs space for the
-trimmed events that the archive keeps, unless you split or give --compact. Each
-other machine needs 1.25 times the size of its replicas, and 1 GiB must stay
-free. With less, buckets may lack replicas until you enlarge the disks or run
-clean, which deletes only a directory that a finished restore has replaced.
+For a restore, the first machine needs free space for all buckets. It also needs
+space for the trimmed events that the archive keeps, unless you split the
+buckets or give --compact. Each other machine needs 1.25 times the size of its
+replicas, and 1 GiB must stay free. With less space, buckets may lack replicas
+until you enlarge the disks, or delete the old directories with clean. clean
+deletes only a directory that a finished restore has replaced.
 
-The user, the port and a jump host come from ~/.ssh/config. A user other than
-root needs sudo without a password. The variable SIERRA_SSH replaces ssh, as in
-SIERRA_SSH='ssh -l root'. All verbs except 'push', 'cancel' and 'on' must also
-reach the client port of the nodes.
+ssh takes the user, the port and any jump host from ~/.ssh/config. A user other
+than root needs sudo without a password. The variable SIERRA_SSH replaces ssh,
+as in SIERRA_SSH='ssh -l root'. All verbs except 'push', 'cancel' and 'on' must
+also reach the client port of the nodes.
 
-All verbs except 'status' and 'on' first run 'sierradb setup'. They copy the
-settings dir, bucket.count and partition.count from the nodes into node.toml,
-because only a restore changes them. They refuse to run if your copy of the
-cluster's directory is outdated, that is, if the nodes have got newer files from
-another copy.
+All verbs except 'status' and 'on' first run 'sierradb setup'. They also copy
+the nodes' values of dir, bucket.count and partition.count into node.toml,
+because only a restore may change these settings. These verbs refuse to run if
+your copy of the cluster's directory is outdated, that is, if the nodes have got
+newer files from another copy.
 `
 
 var clusterVerbs = []string{"push", "start", "roll", "status", "retire", "restore", "cancel", "clean", "on"}

@@ -57,8 +57,8 @@ docs/operating/production.md shows a first installation.
 
 setup refuses three mistakes: a certificate that ca.crt does not trust, a line
 of archive.env that systemd and bash would read differently, and a host name
-that Java refuses for TLS, such as db_1. If the file or the name is unchanged
-since the last run of setup, it only warns.
+that Java refuses for TLS, such as db_1. If the faulty file or name was already
+there at the last run, setup only warns.
 
 To change the certificate authority without a restart, take three steps in DIR:
   1. Trust both authorities. Any host name will do for db1. Afterwards, give

@@ -39,25 +39,29 @@ and copies only the new data. If backup is interrupted, the older backup stays
 intact. To keep several backups, use several directories in turn, or copy OUT
 with 'cp -al'.
 
-backup does not read the older files of OUT again, so check each backup with
-'sierradb verify'. If one of these files is corrupt, verify says how to have it
-copied again.
+When backup updates OUT, it does not check the files that are already there, so
+check each backup with 'sierradb verify'. If one of these files is corrupt,
+verify says how to have it copied again.
 
 If backup finds corruption in the database, it exits with 3. OUT then keeps its
 good files, but may lack the newer events, so repair the database, and back up
 again. backup normally skips the segments that it has already copied, so it may
-miss corruption in them. The server's scrub finds that, and so does verify.
+miss new corruption in those files of the database. 'sierradb verify' finds such
+corruption, and so does the scrub, the server's background check.
 
 A deletion reaches the backup only after the server has compacted its files. The
 next backup then copies these files again, which removes the deleted events from
 OUT.
 
 The backup of a single server shows one moment, so it has no event without the
-earlier events that caused it. The backup of a node has only the buckets of
-which that node has a complete replica, and the backups of several nodes show
-different moments. If a bucket has moved to another node, OUT keeps a copy that
-no later deletion reaches. backup reports its folder as an outdated replica.
-Delete that folder once the backup of another node has the bucket.
+earlier events that caused it. In a cluster, the backup of a node has only the
+buckets of which that node has a complete replica, and the backups of several
+nodes show different moments.
+
+If a bucket moves to another node, OUT keeps its old copy of that bucket, and
+later deletions don't reach that copy. backup reports the copy's folder as an
+outdated replica. Delete that folder once the backup of another node has the
+bucket.
 `,
 	args:   []string{"OUT"},
 	newRun: func(c *toolCall) toolRun { return &backupCall{dirCall: dirCall{toolCall: c}} },

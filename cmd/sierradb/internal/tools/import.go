@@ -34,7 +34,7 @@ Examples:
 `,
 	notes: `
 Each line is a JSON object. The file is in UTF-8, or in UTF-16 with a byte order
-mark. The fields stream, name and id are required:
+mark. The fields stream, name and id are required, and the others optional:
   - id is a UUID, by which a repeated import recognizes the stored events.
   - time is the timestamp, which is stored in whole milliseconds. Write it in
     RFC 3339, as 14 digits such as 20260301143000, or as milliseconds since
@@ -46,48 +46,56 @@ mark. The fields stream, name and id are required:
   - due is the due time, which needs a zone unless it is in milliseconds.
   - key is the partition key, a UUID. The default comes from the stream's id.
   - transaction is any value. Consecutive lines with the same value are appended
-    as one transaction, which gets a new id. Their streams must have the same
-    key in braces, or the lines the same key.
+    as one transaction, which gets a new id. Either their streams must have the
+    same key in braces, or the lines must have the same field key.
 
 The events of each stream keep their order, but get new versions: from 0, or
 after the events that the stream already has.
 
-For a reader that starts at a time, the imported events go by their timestamps,
-so the lines must be in that order. import does not sort them, and export prints
-them in the order in which they were stored. If the store has other events that
-are newer than the first line, all imported events go by the time of the import
-instead. import needs the right to read all streams to find that out. They also
-go by that time in each bucket that has got another write, such as an event or a
-retention policy.
+A reader can start at a given time. It finds imported events by their
+timestamps, so put the lines in the order of their timestamps. import does not
+sort them, and export prints them in the order in which they were stored. In two
+cases, such a reader finds the events by the time of the import instead:
+  - The store has other events that are newer than the file's first line. import
+    can detect that only if its user may read all streams.
+  - The events go to a bucket that has had another write, such as an event or a
+    retention policy.
 
 import validates a whole file before it appends anything. From a pipe, it can
 only validate each line as it arrives. An error that only the server can find,
 such as an id that is in use, stops the import at that line. Up to 5,000 later
-transactions, of other streams, may already be stored by then. The validation
-takes up to 100 MB of memory, and the import a few hundred bytes for each
-stream. Both also hold a few copies of the longest line, which may have 256 MiB.
-In a file of more than a million events, the validation can miss that two events
-have the same id.
+transactions, of other streams, may already be stored by then.
+
+The validation takes up to 100 MB of memory, and the import itself a few hundred
+bytes for each stream. Both also hold a few copies of the longest line, which
+may have 256 MiB. In a file of more than a million events, the validation can
+miss that two events have the same id.
 
 After an error or an interruption, run the same command again. It stores no
 event twice, and it also skips events that were imported and deleted since.
-If the first file was cut off within a transaction, the rest of that transaction
-is stored as one of its own. If a filtered export has only a part of a
-transaction that the store has whole, import skips that part.
+
+If you import a file that was cut off within a transaction, and then the
+complete file, the rest of that transaction is stored as a separate transaction.
+If a filtered export has only a part of a transaction, and the store already has
+all of it, import skips that part.
 
 import refuses to append an event that a consumer group selects, because the
-workers would take it for a new job. If they are meant to, add --deliver.
+workers would take it for a new job. If the workers should handle the imported
+events, add --deliver.
 
-Readers get the events in the order of the file:
-  - While a reader runs, import waits for each bucket before it appends to the
-    next one, which is far slower. It does so too if it can't list the readers,
-    unless you add --no-readers. To list them, its user must be an admin, or be
-    allowed to read all streams and to inspect all groups.
-  - If a reader begins in the middle of a fast import, it may get an order before
-    its customer. import then stores all events, names that reader, and exits
-    with 1. Rebuild that read model. import asks for the readers only between
-    batches of up to 5,000 transactions, so it misses one that connects briefly.
-    It also misses one that reads by version, and not from a position.
+Readers, such as read models, should get the events in the order of the file. So
+import has a slow and a fast way to append:
+  - While a reader runs, import takes the slow way: it waits for one bucket to
+    store its events before it appends to the next. It also takes that way if it
+    can't list the readers, unless you add --no-readers. To list them, the user
+    who runs the import must be an admin, or be allowed to read all streams and
+    to inspect all groups.
+  - If a reader begins in the middle of a fast import, it may get an order
+    before its customer. import then stores all events, names that reader, and
+    exits with 1. Rebuild that read model.
+  - import looks for readers only between batches of up to 5,000 transactions,
+    so it misses a reader that connects briefly. It also misses one that reads
+    by version, and not from a position.
   - The order across streams can be lost if other clients append during a fast
     import, if the server refuses an append for a moment, or if the import is
     interrupted. import reports how many events were stored out of order, and
@@ -96,16 +104,20 @@ Readers get the events in the order of the file:
 
 import refuses an empty input, and an output of export that is truncated. It
 also refuses an export that lacks some events of a stream because they were
-deleted. That stream's aggregate would load a wrong state. To import such an
-export anyway, add --accept-gaps. import deletes nothing. For streams that were
-imported before, it reports the events that the store has and the file lacks.
+deleted, since that stream's aggregate would load a wrong state. To import such
+an export anyway, add --accept-gaps.
 
-import does not check for deleted events if the export had --events, --tag,
---since or --plain. It also accepts an export that lacks deleted events if the
-store still has them from an earlier import, and the store then keeps them.
+import makes no check for deleted events if the export was made with --events,
+--tag, --since or --plain. It also accepts an export that lacks deleted events
+if the store still has them from an earlier import.
 
-import refuses an export with --after until the store has all events of the
-earlier export, and shows none of those that the source has deleted since.
+import never deletes events. If a stream was imported before, and the new file
+lacks some of its events, import only reports them.
+
+An export that was made with --after continues an earlier export. Before you
+import it, import the earlier one completely. If the source has deleted some of
+the earlier events since, delete them in this store, too. Otherwise import
+refuses the file.
 `,
 	args:        []string{"FILE"},
 	piped:       true,

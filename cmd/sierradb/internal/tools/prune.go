@@ -43,15 +43,16 @@ KEPT and OLD are two directories in the target of backup.to. Give each with its
 whole path or URL. KEPT is the archive that 'sierradb status' names.
 
 OLD may have the content of trimmed events that KEPT lacks. Without --yes, prune
-reads both archives and counts these events. Undo each wrong trim among them
-before you prune, because you can't afterwards.
+reads both archives and counts these events. If any of them was trimmed by
+mistake, undo that trim before you prune, because the undo needs OLD.
 
 prune deletes nothing unless all of this holds:
   - KEPT has all its objects, and none is in a cold storage class. prune does
     not read every object, so run 'sierradb verify' on KEPT first.
-  - KEPT has all events, deletions and other changes of clients that OLD has. To
-    find that out, prune may read whole buckets. It ignores the progress of
-    consumer groups, and trims that the retention policies of KEPT will repeat.
+  - KEPT has all the changes that OLD has from clients, such as events and
+    deletions. To find that out, prune may read whole buckets. It ignores the
+    progress of consumer groups, and trims that the retention policies of KEPT
+    will repeat.
   - A server writes to KEPT, and none writes to OLD. To see that, prune --yes
     watches both archives for three minutes.
 
@@ -59,9 +60,9 @@ prune deletes nothing unless all of this holds:
 asks for this flag if it can't tell whether a server still uses OLD.
 
 In an S3 bucket with versioning, prune leaves the old versions of OLD's objects,
-so that you can take a mistake back. But erasures wait until a lifecycle rule
-has expired them. To delete them for good, run prune a second time, with
---accept-loss and with keys that have s3:DeleteObjectVersion.
+so that you can take a mistake back. But no erasure is complete until these
+versions are gone. Either let a lifecycle rule expire them, or run prune a
+second time, with --accept-loss and with keys that have s3:DeleteObjectVersion.
 
 If prune is interrupted, the same command finishes its work.
 `,

@@ -37,19 +37,22 @@ repair needs no --from for a corrupt header, for raft.state, or for a log entry
 with a single flipped bit. It copies all other data from the source in --from: a
 backup, the archive, or another replica of the same database. That source may be
 old or corrupt itself, because repair uses only data that the checksums prove
-correct. A lost store.state can come only from a directory backup that is newer
-than the last restore. The replaced files are kept in DIR/replaced.
+correct. repair keeps the files that it replaces in DIR/replaced.
 
-A partition stays read-only if it has lost events that no source has, or if it
-may have lost some. The output lists these events. To give them up, add
---accept-loss. New events may then get the versions of the lost ones, and also
-their sequences if the end of a log was lost. Trims and erasures in the lost
-part of the log are undone, so repeat them.
+The file store.state holds the node's identity. If it is lost, repair can take
+it only from a directory backup that was made after the last restore.
+
+If a partition has lost events that no source has, or may have lost some, it
+stays read-only after the repair. The output lists these events. To give them up
+and make the partition writable, add --accept-loss. New events may then get the
+versions of the lost ones. If the end of a log was lost, they may also get their
+sequences. Trims and erasures that were recorded in the lost part of the log are
+lost too, so repeat them.
 
 On a node of a cluster, repair works only on the replicas of that node, and
 gives up no events, because other nodes may have them. It does not rebuild a
-missing replica, or the files placement and member: start the node, which gets
-them.
+missing replica, or the files "placement" and "member". To get those back, start
+the node.
 `,
 	newRun: func(c *toolCall) toolRun { return &repairCall{dirCall: dirCall{toolCall: c}} },
 }

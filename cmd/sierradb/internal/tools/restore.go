@@ -54,68 +54,77 @@ Examples:
 A SOURCE is the value of backup.to, a backup, or a data directory. If you name
 several, each bucket is taken from the source that has its newest log. NEWDIR
 must be missing or empty. The result is a single node with a new node id and all
-buckets, which other nodes can join. The entries that the report counts include
-the server's own records; 'sierradb stats' counts the events.
+buckets, which other nodes can join. restore reports a number of log entries,
+which include the server's own records. To count the events, use 'sierradb
+stats'.
 
 Before clients connect to the new database, take the steps of "After any
-restore" in docs/operating/backup-and-restore.md. Its retention policies apply
-as soon as a server starts, unless you give that server --set keep.paused=true.
-For a drill, start the server without backup.to. Otherwise the drill and the
-running original each report the other as a rival, which is a second running
-copy of the same store.
+restore" in docs/operating/backup-and-restore.md. The database's retention
+policies apply as soon as a server starts, unless you give that server --set
+keep.paused=true.
+
+If you only rehearse a restore, start the new server without backup.to.
+Otherwise this server and the original each report the other as a rival, which
+is a second running copy of the same store.
 
 An undo (--undo-since) takes back the trims and retention policies from TIME on:
-  - Take TIME from the field "committed" in the server's log. A time needs a
-    zone, as in 2026-03-01T14:30:00Z, unless it is milliseconds since 1970.
+  - Take TIME from the field "committed" of the line that the server has logged
+    for the wrong deletion. A time needs a zone, as in 2026-03-01T14:30:00Z,
+    unless it is milliseconds since 1970.
   - Only the streams whose ids begin with PREFIX get their events back. Give '*'
     for all streams. For a second prefix, run another undo on the result.
-  - A trim that has emptied a stream stays, unless you add --undo-emptied,
-    because that stream may belong to a customer who asked to be forgotten.
-  - A retention policy that the undo does not take back might delete the events
-    again. An undo for all streams then leaves them deleted, and an undo for a
-    narrower prefix is refused.
+  - A trim that has emptied a stream is not undone, unless you add
+    --undo-emptied, because that stream may belong to a customer who asked to be
+    forgotten.
+  - A retention policy may stay in force, as one from before TIME does. If it
+    would delete the recovered events again, an undo for all streams leaves
+    these events deleted, and an undo for a narrower prefix is refused.
   - Read models and consumer groups that have passed the deleted events do not
     get them again.
-  - An EKEEP that has made a policy keep more events is not taken back.
+  - If a policy was changed to keep more events, that change is not undone.
   - NEWDIR gets all trimmed events that the archive still has, so it may be much
     larger than the old directory. If --check warns that the disk is too small,
-    add --compact, and check again. Only the old archive can then undo the other
-    trims.
+    add --compact, and check again. To undo any other trim later, you then need
+    the old archive.
   - After an earlier restore, the target has several archives. Name the current
     one by the full name that 'sierradb status' prints, and add each old one as
     another --undo-from.
 
 Going back in time (--until or --before) discards all later events, trims and
-retention policies. With the backups of several nodes, choose a time before the
-first of these backups began. You can't combine --until or --before with
---undo-since.
+retention policies. If your sources are the backups of several nodes, they end
+at different moments, so choose a time before the first of these backups began.
+You can't combine --until or --before with --undo-since.
 
 These rules hold for --undo-since, --until and --before alike:
-  - What EERASE or ETRIM ... ERASE has erased never comes back, and neither does
-    what EDELETED ... BACKUP has made final.
+  - Events that EERASE or ETRIM ... ERASE has erased never come back. Nor do
+    deleted events that EDELETED ... BACKUP has removed from the archive.
   - If compaction has removed the wanted events from the source, name the
     archive or an older backup with --undo-from. If the store was restored
     before, you can also name its archives from before those restores.
   - If no source has such an event, restore fails. With --accept-loss, the event
     comes back with the name $erased and without data.
-  - Other trimmed events keep their content if a source has it, so that you can
-    undo their trims later. To save that space, add --compact. The report counts
-    the trimmed events whose content is gone.
-  - restore has no memory limit. It keeps all deletions and retention policies
-    since that moment, and the id of each stream that they trim. An undo also
-    keeps the stream ids and the distinct tags of the events that come back.
+  - If a source has the content of events that stay trimmed, restore copies that
+    content too, so that you can undo their trims later. To save that space, add
+    --compact. The report counts the trimmed events whose content is gone.
+  - restore has no memory limit. It holds in memory all deletions and retention
+    policies since the chosen moment, and the id of each stream that they trim.
+    An undo also holds the stream ids and the distinct tags of the events that
+    come back.
 
 If the source is an archive:
   - The new database ends at the archive's last point, which is the last moment
     for which the archive has all buckets.
-  - --accept-loss goes on without missing or corrupt objects. In a restore of
-    the latest state, it also takes the entries after the last point, although
-    earlier events of other buckets may then be missing.
-  - If the store has gone on in a later archive of the same target, restore asks
-    for --accept-loss, and then repeats the erasures of that archive. It finds
-    only the archives that are not pruned, and that its keys may list. If the
-    store was split since, and the target lacks the end of the logs that were
-    split, restore takes all trims from before the split for erasures.
+  - With --accept-loss, restore skips objects that are missing or corrupt. If
+    you restore the latest state, that flag also makes it take the entries after
+    the last point, although earlier events of other buckets may then be
+    missing.
+  - The store may have continued in a later archive of the same target, as after
+    a restore. restore then asks for --accept-loss, and repeats the erasures of
+    the later archive, so that no erased event comes back. It finds a later
+    archive only if that is not pruned, and your S3 keys may list it.
+  - If the later archive comes from a split of the buckets, restore needs the
+    end of the logs from before the split, to tell trims from erasures. If the
+    target lacks it, restore treats all trims from before the split as erasures.
   - If the object store is down, restore keeps trying for two minutes. After any
     interruption, the same command resumes the restore. If you give it up,
     delete NEWDIR, which may hold deleted events.
@@ -125,40 +134,45 @@ If the source is an archive:
 
 If the target has several archives, restore lists them, each with a label:
   - replaced: a later archive exists, and no server has written to this one
-    since. That is normal after a restore. But if a drill or a server on an old
-    disk image began the later archive, this one has production's events. Move
-    the later one out of the target, and then restore. restore then repeats none
-    of its erasures, so never move an archive that production has written.
+    since. That is normal after a restore. But the later archive may come from a
+    rehearsal, or from a server on an old disk image. In that case, the
+    "replaced" archive has production's events, so move the later one out of the
+    target before you restore. Never move an archive that production has
+    written, because restore would not repeat its erasures.
   - undecided: the later archive began less than three minutes ago, so the
     server of this one may only be idle. List them again after that time.
   - incomplete: the archive has no point, so there is no moment to restore.
-  - fenced: a server began it after it was locked out of another archive, so it
-    probably belongs to a copy of the store.
+  - fenced: its server began this archive because a running server was writing
+    to the original one. So it probably belongs to a copy of the store.
   - current: none of these applies.
 
---set bucket.count=N keeps all events and their order, and makes all earlier
-trims final. N can be from 1 to the partition.count of the source. If N is a
-multiple of the old count, the buckets are split, and stored positions, consumer
-groups and backup.to go on working. With any other N, those three stop working,
-so restore asks for --accept-loss. The same holds for any N if the restore that
-changes the count has --undo-since, --until or --before. In these cases, the
-store keeps its retention policies, and you must take three more steps:
+--set bucket.count=N changes the number of buckets. N can be from 1 to the
+partition.count of the source. All events keep their order, but earlier trims
+can't be undone afterwards. If N is a multiple of the old count, the buckets are
+split, and stored positions, consumer groups and backup.to go on working.
+
+Stored positions, consumer groups and backup.to stop working if N is not a
+multiple of the old count, or if you also give --undo-since, --until or
+--before. restore then asks for --accept-loss. The store keeps its retention
+policies, but you must take these steps:
   - Rebuild the read models, because their stored positions are invalid.
   - Create each consumer group again, with FROM LATEST, or it runs all its
-    finished jobs again. Its parked events are gone. A group with a delay needs
-    FROM TIME instead, because FROM LATEST skips the events that still wait. If
-    the delay is one hour and you stopped at 12:00, take a time before 11:00.
-    Before you stop, due_ms of EGROUP STATE has a value only if an event waits.
+    finished jobs again. Its parked events are gone.
+  - Create a group that has a delay with FROM TIME instead, because FROM LATEST
+    would skip the events that still wait. If the delay is one hour and you
+    stopped the store at 12:00, take a time before 11:00. To learn whether any
+    event waits, send EGROUP STATE before you stop: due_ms then has a value.
   - Give backup.to a new prefix, and delete the old archive yourself. The new
     store does not know the old archive, so it would report an erasure as done
     while that archive still has the event.
 
---check writes nothing, so you can run it while the server still serves. With
---undo-since or --before, it reads all logs, and prints what the restore would
-report. It does the same with --until, unless TIME lies between two points
-(restorable moments) of the source archive. In all other cases, it checks that
-the sources go together and with the flags, and compares their size with the
-free space, so it may miss corruption.
+--check writes nothing, so you can run it while the server still serves. How
+much it checks depends on the other flags:
+  - With --undo-since, --before or --until, it reads all logs, and prints what
+    the restore would report. The exception is an --until whose TIME lies
+    between two points (restorable moments) of the source archive.
+  - In all other cases, it checks only that the sources fit each other and the
+    flags, and that the disk has enough free space. So it may miss corruption.
 `,
 	args:    []string{"SOURCE", "NEWDIR"},
 	repeats: true,

@@ -27,15 +27,16 @@ Examples:
   sierradb stats --dir data                       see what fills the disk
   sierradb stats --dir data --ends >> ends.json   on each stopped old node
 
-Trimmed events are not counted, nor are streams whose events are all trimmed. On
-a node of a cluster, stats counts only the buckets of which the node has a
+The counts leave out trimmed events, and streams whose events are all trimmed.
+On a node of a cluster, stats counts only the buckets of which the node has a
 replica. To list the streams of a running server, use the command ESTREAMS.
 
 A category is the beginning of a stream id, up to its first - or }, such as
-order-. Its size is that of the stream ids, names, tags, metadata and payloads
-of its events, before compression. Deleted events count until compaction has
-removed them. In a large store, stats estimates the sizes from the last segment
-of each bucket and about 32 others.
+order-. A category's size is the sum of the stream ids, names, tags, metadata
+and payloads of its events, before compression. Unlike the counts, the sizes
+include deleted events until compaction has removed them. In a large store,
+stats estimates the sizes from a sample: the last segment file of each bucket,
+and about 32 other segment files.
 
 Use --ends when you replace a cluster by a restored one. stats then prints only
 one line of JSON, which says where the logs of a stopped node end. Give the

@@ -43,16 +43,18 @@ Examples:
     sierradb status --alive
 `,
 	notes: `
-The report shows the cluster as one node sees it. An admin also gets the busiest
-clients and the stuck readers, which don't change the exit code.
+The report shows the cluster as one node sees it. If you log in as an admin, it
+also lists the busiest clients and the stuck readers. These lists don't affect
+the exit code.
 
 With or without --wait, the exit code is 3 if:
   - a node is unreachable or has found corruption;
   - a node has rejected its certificate for clients;
-  - one of the given addresses answers this machine with DENIED, while another
+  - one of the given nodes refuses this machine with DENIED, while another node
     serves it. --wait does not wait for that to change;
-  - another site runs a copy of the store, or members of another store call a
-    single server with its secret;
+  - another site runs a copy of the store;
+  - the node is a single server, and nodes of another store that have the same
+    secret try to connect to it;
   - a bucket has no leader;
   - a replica has failed, does not vote yet, is being repaired, differs from
     other replicas, or lags by more than 10 seconds;
@@ -69,18 +71,22 @@ Without --wait, the exit code is also 3 if:
   - a move or an erasure is stalled; or
   - the archive of backup.to does not work, or is not known to be restorable.
 
-The remedy for these faults may be a restart or a new node, and a script that
-waits before such a step must not hang. So --wait only prints a note for them,
-except for different users. End each procedure with a status without --wait.
-With --wait, the exit code is 3 until:
-  - no replica lags by more than a second, or has yet to compare its log with
-    others;
+--wait only prints a note for the faults of this second list, except for
+different users. The reason is that their remedy may be a restart or a new node,
+and a script that waits before such a step must not hang. So end each procedure
+by running status without --wait.
+
+With --wait, status also waits for the following, and exits with 3 if the time
+runs out first:
+  - no replica lags by more than a second, and each has compared its log with
+    those of the others;
   - all moves have finished, except those that a line "waiting:" calls blocked;
   - demoted nodes have handed over the buckets that they led; and
   - all nodes have the same users.
 
-The line "archive:" has the age of an archive whose state is ok, which means
-that its last point can be restored. It names each other state:
+The line "archive:" describes the continuous backup. If its state is ok, its
+last point (restorable moment) can be restored, and the line shows how far the
+archive is behind. Otherwise the line names one of these states:
   - filling: the archive has no point yet.
   - unknown: it has not been checked yet, as after a start, or the check fails.
   - rival: a copy of this store is running, too, and both take appends. Stop the
@@ -88,10 +94,11 @@ that its last point can be restored. It names each other state:
   - broken: the last point, or an object that it needs, is missing or
     unreadable.
 
-A warning of the archive gets a note, and stops neither uploads nor a restore:
-  - locked: erased events stay, because the target refuses deletions. Allow
-    s3:DeleteObject, or wait for the retention lock to end.
-  - upkeep: background work on the archive fails. Remove the cause in the note.
+The archive can also have warnings, which stop neither uploads nor a restore.
+status prints a note for each:
+  - locked: erased events stay in the archive, because the target refuses
+    deletions. Allow s3:DeleteObject, or wait for the retention lock to end.
+  - upkeep: background work on the archive fails. The note names the cause.
   - lost: objects have vanished, and the nodes have uploaded them again. Find
     out what deletes them. If the target has versioning, save their old
     versions, which you may need to undo a deletion.

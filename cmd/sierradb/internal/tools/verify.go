@@ -40,10 +40,11 @@ with its partition and sequence. To fix corruption, see 'sierradb repair'. On a
 node of a cluster, it checks only the replicas of that node, and lists the other
 buckets.
 
-Readers merge the buckets by numbers called ticks, which should ascend in each
-log. After corruption, verify may report that they descend. No event is lost by
-that, and the exit code stays the same, but readers may get these events before
-their causes in other buckets.
+Each transaction has a number called its tick, by which readers merge the events
+of all buckets into one order. The ticks in a log should ascend, but after
+corruption, verify may report events whose ticks descend. These events are not
+lost, and they don't change the exit code. But readers may get them before their
+causes in other buckets.
 
 --deleted lists the files that still contain, or may contain, events that were
 deleted up to POSITION. The exit code is 3 if there are any, or if DIR is a
@@ -51,9 +52,9 @@ backup from before POSITION. To check all deletions so far, take the position
 from the reply to EPREAD * FROM LATEST COUNT 0. With the position from the reply
 to ETRIM or EERASE, verify checks only the bucket of that stream.
 
---erased does the same, but only for the events of EERASE and of ETRIM with
-ERASE. Use it for an archive, which keeps the other deleted events on purpose,
-so that you can undo their deletion.
+--erased works like --deleted, but looks only for events that were erased, by
+EERASE or by ETRIM with ERASE. Use it for an archive, which keeps the other
+deleted events on purpose, so that you can undo their deletion.
 `,
 	newRun: func(c *toolCall) toolRun { return &verifyCall{dirCall: dirCall{toolCall: c}} },
 }
