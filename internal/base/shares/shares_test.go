@@ -92,9 +92,9 @@ func TestShares_MatchManual(t *testing.T) {
 	want("larger than %s of `limits.memory`", part(shares.Budget/2*(1+shares.QueueCopies)))
 
 	// The tables of consumer groups and of deletions.
-	want("| %s | Groups without active workers stop", part(shares.Groups*2))
-	want("| %s | Each group reads ahead only", part(shares.Groups))
+	want("| %s | A group without active workers reads ahead only", part(shares.Groups*2))
+	want("| %s | That limit of 16 applies to all groups", part(shares.Groups))
 	want("| %s | Events that are delayed", part(shares.Groups/2))
-	want("| %s | Only streams whose entry is in memory", part(trims))
+	want("| %s | Only streams that already have an entry in memory", part(trims))
 	want("| %s | `EERASE` answers", part(shares.Deletions))
 }
