@@ -6,6 +6,7 @@ import (
 	"database/sql"
 	"io"
 	"reflect"
+	"strings"
 )
 
 // An sqlSend executes statements in order, in as few round trips as its driver allows, up to the first that fails.
@@ -92,6 +93,10 @@ func pgxBatchOf(v reflect.Value) sqlSend {
 		batch := reflect.New(t.In(1).Elem())
 		for i := range statements {
 			s := &statements[i]
+			// In the simple protocol, earlier versions of pgx append the next statement to a comment, and report no error.
+			if strings.Contains(s.text, "--") {
+				s.text += "\n"
+			}
 			queue.Func.CallSlice([]reflect.Value{batch, reflect.ValueOf(&s.text).Elem(), reflect.ValueOf(&s.values).Elem()})
 		}
 		results := sendBatch.Call([]reflect.Value{reflect.ValueOf(ctx), batch})[0]

@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io"
 	"math/big"
+	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -75,9 +77,13 @@ func (tx batchingTx) Rollback() error {
 
 func (c *batchingConn) TxStatus() byte { return c.status }
 
+var lineComment = regexp.MustCompile(` --.*\n?`)
+
 func (c *batchingConn) SendBatch(ctx context.Context, b *fakeBatch) io.Closer {
 	c.driver.batches = append(c.driver.batches, len(b.statements))
-	for _, statement := range b.statements {
+	// The simple protocol of earlier versions of pgx sends one text.
+	text := lineComment.ReplaceAllString(strings.Join(b.statements, ";"), "")
+	for statement := range strings.SplitSeq(text, ";") {
 		if statement == "PANIC" {
 			panic("as the encoder of a value may")
 		}
@@ -120,6 +126,18 @@ func TestQueued_SendsBatchesInOrder(t *testing.T) {
 		if got := fmt.Sprint(t.tables.Rows(), d.batches); got != "[0 1 2 3 4 5 6 7] [3 2 2]" {
 			t.Errorf("the rows and the sizes of the batches are %s", got)
 		}
+	})
+}
+
+func TestQueued_ACommentHidesNoLaterStatement(t *testing.T) {
+	testModel(t, func(t *modelTest) {
+		t.withBatches()
+		t.append("a", "Paid", 3)
+		t.ok(t.defineQueued(func(q sqlQueue, version uint64) error {
+			q.Queue(fmt.Sprint("ADD ", version, " -- one row for each payment"))
+			return nil
+		}).CatchUp(t.Context()))
+		t.wantRows(3)
 	})
 }
 
