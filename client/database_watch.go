@@ -116,10 +116,7 @@ func (w *transactionWatch) lock(tx sqlTransaction, settings string) error {
 
 // begin returns the transaction, whose rollback ends the probes.
 func (w *transactionWatch) begin() (sqlTransaction, error) {
-	tx, err := w.db.driver.begin(w.ctx, func(socket net.Conn) {
-		limitSilence(socket)
-		w.setSocket(socket)
-	})
+	tx, err := w.db.driver.begin(w.ctx, w.setSocket)
 	rollback := tx.rollback
 	tx.rollback = func() error {
 		defer w.endProbes()
@@ -131,6 +128,8 @@ func (w *transactionWatch) begin() (sqlTransaction, error) {
 func (w *transactionWatch) setSocket(socket net.Conn) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	liftWriteLimit(w.socket)
+	limitSilence(socket)
 	w.socket = socket
 }
 
