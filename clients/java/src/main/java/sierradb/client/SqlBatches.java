@@ -1,5 +1,6 @@
 package sierradb.client;
 
+import java.lang.reflect.Method;
 import java.sql.Connection;
 import java.sql.PreparedStatement;
 import java.sql.SQLException;
@@ -7,6 +8,7 @@ import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -19,6 +21,10 @@ final class SqlBatches {
     private static final int REPEATS_MIN = 8;
     private static final int JOINED_MAX = 100;
     private static final int JOINED_VALUES_MAX = 10_000; // the driver takes 32,767 at least
+    // With reWriteBatchedInserts, PostgreSQL's driver makes one statement of a batch of inserts. That can't update a
+    // row twice, and its subqueries don't see its earlier rows.
+    private static final Pattern DEPENDENT_INSERT =
+            Pattern.compile("(?is)\\bINSERT\\b.*\\bVALUES\\b.*\\b(UPDATE|SELECT)\\b");
 
     /** A statement with its values. */
     record Queued(String text, Object[] values) {
@@ -50,7 +56,14 @@ final class SqlBatches {
                 end++;
             }
             List<Queued> repeats = statements.subList(start, end);
-            if (mayJoin && repeats.size() < REPEATS_MIN && proven.contains(form)) {
+            boolean mustJoin = mayJoin && repeats.size() > 1 && DEPENDENT_INSERT.matcher(form.text()).find()
+                    && mayRewriteInserts();
+            if (mustJoin && proven.add(form)) {
+                sendJoined();
+                sendRepeats(repeats.subList(0, 1));
+                repeats = repeats.subList(1, repeats.size());
+            }
+            if (mustJoin || mayJoin && repeats.size() < REPEATS_MIN && proven.contains(form)) {
                 for (Queued statement : repeats) {
                     join(statement);
                 }
@@ -61,6 +74,18 @@ final class SqlBatches {
             }
         }
         sendJoined();
+    }
+
+    /** The client has no dependency on the driver. If it can't ask that, it takes the way that is always right. */
+    private boolean mayRewriteInserts() {
+        try {
+            Class<?> ofDriver = Class.forName("org.postgresql.core.BaseConnection");
+            Method getter = ofDriver.getMethod("getQueryExecutor");
+            Object executor = getter.invoke(connection.unwrap(ofDriver));
+            return (Boolean) getter.getReturnType().getMethod("isReWriteBatchedInsertsEnabled").invoke(executor);
+        } catch (ReflectiveOperationException | SQLException | RuntimeException hidden) {
+            return true;
+        }
     }
 
     private void join(Queued statement) throws SQLException {

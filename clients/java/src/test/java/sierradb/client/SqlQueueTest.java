@@ -26,6 +26,7 @@ class SqlQueueTest {
 
     private final List<String> executed = new ArrayList<>();
     private int roundTrips;
+    private int addedToBatches;
 
     @Test
     void statementsKeepTheirOrderAndTheirValues() throws SQLException {
@@ -57,6 +58,24 @@ class SqlQueueTest {
     void repeatsTakeOneRoundTripAndPostgresGetsOtherStatementsTogether() throws SQLException {
         assertEquals(List.of(1, 1), List.of(roundTrips("H2", 1), roundTrips("PostgreSQL", 1)));
         assertEquals(List.of(100, 3), List.of(roundTrips("H2", 2), roundTrips("PostgreSQL", 2)));
+    }
+
+    @Test
+    void postgresGetsNoBatchOfInsertsThatDependOnEachOther() throws SQLException {
+        List<String> texts = List.of("INSERT INTO t VALUES (?) ON CONFLICT (id)\nDO UPDATE SET n = t.n + 1",
+                "insert into t values (?, (select max(n) + 1 from t))", "INSERT INTO updates VALUES (?)");
+        List<Integer> added = new ArrayList<>();
+        for (String text : texts) {
+            SqlQueue sql = queueOf("PostgreSQL", Duration.ofDays(1));
+            addedToBatches = 0;
+            for (int i = 0; i < 100; i++) {
+                sql.queue(text, i);
+            }
+            sql.send();
+            added.add(addedToBatches);
+        }
+        assertEquals(List.of(0, 0, 100), added);
+        assertEquals(List.of(300, 5), List.of(executed.size(), roundTrips));
     }
 
     private int roundTrips(String product, int texts) throws SQLException {
@@ -142,6 +161,9 @@ class SqlQueueTest {
             String name = method.getName();
             if (name.equals("setObject")) {
                 values.add(arguments[1]);
+            }
+            if (name.equals("addBatch")) {
+                addedToBatches++;
             }
             if (name.equals("addBatch") || name.equals("execute")) {
                 batch.addAll(List.of(text.split("\n;")));
