@@ -108,8 +108,9 @@ var EGroup = Module{
 				"event that is stored after the reply. An earlier event that the group has not finished may be selected by the " +
 				"old filter or by the new one.",
 			"UPDATE with PREFIX replaces all prefixes of the filter, and needs the right to read both the old and the new " +
-				"ones. If the group has unfinished events with an old prefix, it still delivers them, but only to a worker " +
-				"whose user may read them.",
+				"ones. If you drop a prefix, the group may skip its unfinished events, also those that a parked event " +
+				"holds back. So first wait until STATE shows 0 for lag, pending, delayed and parked, and no due_ms. " +
+				"If the group still delivers such an event, a worker whose user may not read it gets NOPERM.",
 			"UPDATE with AFTER changes the delay of the events that the group has not yet read from the store, and AFTER 0 " +
 				"removes the delay. A group can't change to or from AFTER DUE.",
 			"UPDATE with ONPARK applies only to the events that are parked after the update.",
