@@ -172,6 +172,15 @@ def test_a_default_must_not_vary(form, caplog):
     assert read(list[str], default_factory=lambda: ["none"]) == read(date, default=date(2020, 1, 1)) == "read"
 
 
+@pytest.mark.parametrize(
+    ("hint", "default", "data"), [(UUID, {"default_factory": uuid4}, {}), (datetime, {}, {"extra": "20260331"})]
+)
+def test_a_model_is_checked_although_pydantic_builds_it_at_its_first_use(hint, default, data, caplog):
+    """So it does with a model that names a later class."""
+    model = create_model("Paid", __config__={"defer_build": True}, extra=(hint, Field(**default)))
+    assert outcome(EventType("Paid", model), data, caplog) == "refused"
+
+
 @pytest.mark.parametrize("hint", [datetime, timedelta, list[datetime], date])
 def test_a_number_is_no_time(hint, caplog):
     data = {"cents": 5, "extra": [86400] if hint == list[datetime] else 86400}

@@ -107,12 +107,12 @@ class Declaration:
     def _is_exact(self) -> bool:
         if self.has_code or _version() < (2, 12):  # which has added the argument `extra`
             return False
-        return all(map(_is_exact, _nodes(self._model.__pydantic_core_schema__)))
+        return all(map(_is_exact, self._schema_nodes()))
 
     @cached_property
     def _has_floats(self) -> bool:
         """pydantic would take the words for which JSON has no number."""
-        return any(node["type"] == "float" for node in _nodes(self._model.__pydantic_core_schema__))
+        return any(node["type"] == "float" for node in self._schema_nodes())
 
     def is_unchanged(self, stored: Any, data: Any) -> bool:
         """Whether the data gives the stored JSON again, so that its read has dropped, converted and made up nothing."""
@@ -131,18 +131,22 @@ class Declaration:
             or node.get("default_factory", list) not in EMPTY_DEFAULTS
             or node.get("post_init")
             or node.get("custom_init")
-            for node in _nodes(self._model.__pydantic_core_schema__)
+            for node in self._schema_nodes()
         )
 
     @cached_property
     def aliases(self) -> Aliases:
         aliases: Aliases = {}
-        for node in _nodes(self._model.__pydantic_core_schema__):
+        for node in self._schema_nodes():
             if node["type"] in ("model-fields", "typed-dict", "dataclass-args"):
                 names = dict(_names(node))
                 if any(read != written for read, written in names.items()):
                     aliases.setdefault(frozenset(names.values()), {}).update(names)
         return aliases
+
+    def _schema_nodes(self) -> Iterator[dict[str, Any]]:
+        """A model that pydantic has not built yet has a mapping in place of its schema. To copy that builds it."""
+        return _nodes(dict(self._model.__pydantic_core_schema__))
 
 
 def _is_exact(node: dict[str, Any]) -> bool:
