@@ -64,8 +64,7 @@ export type AggregateOptions<State, E extends Events = Events> = {
    *
    * If the option was a mistake, remove it and change the revision, because later snapshots were computed from a wrong
    * state. The option overrides only the mark: a state whose copy is unequal still gets no snapshot, and a snapshot
-   * that lacks a field or does not fit the codec is still passed over. The exception is a snapshot that lacks a field,
-   * and whose earlier events are deleted: loads use it.
+   * that lacks a field or does not fit the codec is still passed over.
    */
   trustSnapshots?: boolean | undefined;
 };
@@ -209,10 +208,12 @@ export async function load<State, E extends Events>(
   return { state, version: version < 0 ? undefined : version };
 }
 
+const lackingRemedy = '. Their snapshot lacks a field of the initial state: to load the stream from it, leave that ' +
+  'field out of the initial state, and let evolve add it';
+
 /**
  * Replaces a snapshot that is inexact, or lacks a field of the initial state, by the state that its events give. If
- * that state lacks the field, too, `evolve` has removed it, and the client trusts such snapshots from then on. If the
- * events are deleted, only an aggregate that trusts its snapshots goes on from this one.
+ * that state lacks the field, too, `evolve` has removed it, and the client trusts such snapshots from then on.
  */
 async function completed<State, E extends Events>(
   connection: Connection, source: Source, aggregate: Aggregate<State, E>, snapshot: Snapshot,
@@ -223,16 +224,13 @@ async function completed<State, E extends Events>(
   const isDoubtful = () => lackingIn(snapshot.state).some((field) => !mistakes.removedFields.has(field));
   if (snapshot.inexact && !aggregate.trustSnapshots) warnOfInexact(mistakes, snapshot.inexact, revision);
   else if (!isDoubtful()) return snapshot;
-  const allowsDeleted = aggregate.allowDeleted && !aggregate.trustSnapshots;
-  const folding = fold(connection, source, aggregate, snapshot.last.version, undefined, allowsDeleted);
-  const whole = await folding.catch((e: unknown) => {
-    if (!(e instanceof IncompleteHistory && aggregate.trustSnapshots)) throw e;
-  });
+  const remedy = isDoubtful() ? lackingRemedy : undefined;
+  const whole = await fold(connection, source, aggregate, snapshot.last.version, undefined, remedy);
   if (mistakes.removedFields.size >= revisionsMax) mistakes.removedFields.clear();
   for (const field of whole?.isComplete ? lackingIn(whole.state) : []) mistakes.removedFields.add(field);
   if (isDoubtful()) {
     mistakes.warn(`a snapshot lacks a field of the initial state of "${revision}", so all events are read; change ` +
-      'the revision. If evolve removes that field, and events are deleted, give the aggregate trustSnapshots: true');
+      'the revision');
   }
   return whole ? { state: whole.state, last: snapshot.last } : snapshot;
 }
@@ -242,7 +240,7 @@ type Folded<State> = { state: State; version: number; count: number; last: Ancho
 
 /** The result is undefined if the last event of the snapshot is no longer stored. */
 async function fold<State, E extends Events>(
-  connection: Connection, source: Source, aggregate: Aggregate<State, E>, until: number, snapshot?: Snapshot, allowsDeleted = aggregate.allowDeleted,
+  connection: Connection, source: Source, aggregate: Aggregate<State, E>, until: number, snapshot?: Snapshot, furtherRemedy = '',
 ): Promise<Folded<State> | undefined> {
   let state = snapshot ? (snapshot.state as State) : aggregate.initial();
   let count = 0;
@@ -259,7 +257,7 @@ async function fold<State, E extends Events>(
     }
   };
   const onDeleted = (what: string) => {
-    if (!allowsDeleted) throw new IncompleteHistory(what, 'give the aggregate allowDeleted: true');
+    if (!aggregate.allowDeleted) throw new IncompleteHistory(what, `give the aggregate allowDeleted: true${furtherRemedy}`);
     isComplete = false;
   };
   const version = await visitHistory(connection, source, { onEvent, onDeleted }, snapshot?.last, until);

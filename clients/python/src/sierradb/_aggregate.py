@@ -228,17 +228,18 @@ def _completed(
         return snapshot
 
     def miss(what: str) -> None:
-        if aggregate._trusts or not aggregate._allow_deleted:
-            remedy = "give the aggregate allow_deleted=True. If the snapshot is right, give it trust_snapshots=True"
-            raise IncompleteHistory(f"{what}, and their snapshot is inexact or lacks a field", remedy)
+        if aggregate._allow_deleted:
+            return
+        if lacking <= removed:
+            flaw, remedy = "is inexact", "If the snapshot is right, give it trust_snapshots=True"
+        else:
+            flaw, remedy = "lacks a field", "Otherwise leave that field out of the initial state, and let evolve add it"
+        raise IncompleteHistory(
+            f"{what}, and their snapshot {flaw}", f"give the aggregate allow_deleted=True. {remedy}"
+        )
 
     whole = _Fold(aggregate, aggregate._initial())
-    try:
-        yield from visit(commands, stream, key, whole.add, miss, None, snapshot.last.version)
-    except IncompleteHistory:
-        if aggregate._trusts:
-            return snapshot
-        raise
+    yield from visit(commands, stream, key, whole.add, miss, None, snapshot.last.version)
     if len(removed) >= RECENT:
         removed.clear()
     removed |= lacking_fields(whole.state, aggregate._model, revision)
