@@ -128,7 +128,8 @@ func decodeIdentity(b []byte) (id identity, ok bool, err error) {
 	}
 	format := le.Uint32(b[8:])
 	if format < formatWhole || format > formatNewest {
-		return id, false, fmt.Errorf("%w: it is %d, expected %d to %d", errFormat, format, formatWhole, formatNewest)
+		return id, false, fmt.Errorf("%w: it is %d, expected %d to %d; use the later release that has created or upgraded "+
+			"this store", errFormat, format, formatWhole, formatNewest)
 	}
 	g, ok := decodeGroup(b[slotHead:], le.Uint32(b[80:]), le.Uint32(b[84:]))
 	has := le.Uint32(b[88:])

@@ -228,7 +228,9 @@ func TestOpen_NewerFormat(t *testing.T) {
 	if err := fs.Corrupt(stateName, 0, b); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Open(fs, settings(1)); !errors.Is(err, errFormat) || !strings.Contains(err.Error(), "it is 9") {
+	_, err := Open(fs, settings(1))
+	if !errors.Is(err, errFormat) || !strings.Contains(err.Error(), "it is 9") ||
+		!strings.Contains(err.Error(), "use the later release") {
 		t.Errorf("format 9: %v", err)
 	}
 }
