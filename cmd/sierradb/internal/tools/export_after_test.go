@@ -94,6 +94,17 @@ func TestImport_RefusesAPieceWithoutTheEarlierOnes(t *testing.T) {
 	importLines(t, target, third, cmdline.ExitOK, "0 events appended and 1 already there")
 }
 
+// The events of the earlier export must not be reported, since the report advises to delete them.
+func TestImport_ResumesAPieceWithoutReportingTheEarlierEvents(t *testing.T) {
+	t.Chdir(t.TempDir())
+	source, target := servingCustomer(t), servingCustomer(t)
+	first := exportedWithFrame(t, source)
+	do(t, source, "EAPPEND", "customer", "Left")
+	second := exportedAfter(t, source, first)
+	importLines(t, target, second, cmdline.ExitOK, "1 event appended")
+	importLines(t, target, second, cmdline.ExitOK, "1 already there, in 1 stream\nthe target was")
+}
+
 func TestExportAfter_ListsDeletions(t *testing.T) {
 	for name, c := range map[string]struct {
 		deletion []any

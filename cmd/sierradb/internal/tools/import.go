@@ -210,8 +210,11 @@ func (c *importCall) run() (int, error) {
 	if err != nil {
 		return 0, withLoginAdvice(err)
 	}
-	frames := frameCheck{required: c.framed, onFrame: func(l frameLine) error { return c.checkFrameLine(ctx, db, l) }}
 	im := newImporter(db)
+	frames := frameCheck{required: c.framed, onFrame: func(l frameLine) error {
+		im.continues = im.continues || l.Export != nil && l.Export.Version == continuedVersion
+		return c.checkFrameLine(ctx, db, l)
+	}}
 	defer func() { im.db.Close() }() // it may have connected again
 	im.times.connectAs = c.connectAs
 	im.onStored = c.meter.add

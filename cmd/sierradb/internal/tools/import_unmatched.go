@@ -57,6 +57,9 @@ const unmatchedReaders = 16
 
 // countUnmatched counts the events that the file lacks, in the streams that had some of its events.
 func (im *importer) countUnmatched(ctx context.Context) error {
+	if im.continues { // such a file lacks all earlier events on purpose, and lists the deleted ones itself
+		return nil
+	}
 	var streams []unmatchedEvents
 	for id, s := range im.streams {
 		if s.found > 0 && len(s.unmatched) > 0 {

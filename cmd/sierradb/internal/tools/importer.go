@@ -34,6 +34,7 @@ type importer struct {
 	reread      iter.Seq2[*lineGroup, error] // the file once more; nil for a pipe
 	lastLine    int                          // of the last transaction that store was given
 	lookedAhead bool
+	continues   bool  // the file has an export with --after
 	misplaced   error // a pipe has brought a stored event after a new one of its stream
 	doubts      *doubtfulLines
 	unmatched   []unmatchedEvents
