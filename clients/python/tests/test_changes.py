@@ -12,6 +12,7 @@ from contextlib import closing, contextmanager
 from dataclasses import astuple
 from itertools import count, pairwise
 from pathlib import Path
+from textwrap import dedent
 from types import SimpleNamespace
 from uuid import uuid4
 
@@ -66,9 +67,11 @@ def writing(step):
         writer.result()
 
 
-def run_block(word, folder, **variables):
+def run_block(word, folder, addresses=None, **variables):
     blocks = re.findall(r"(?s)```sh\n(.*?)```", (ROOT / "docs/guides/import-export.md").read_text())
     [script] = [block for block in blocks if word in block]
+    for example, address in (addresses or {}).items():
+        script = script.replace(example, address)
     program = f'sierradb() {{ command "{BINARY}" "$@"; }}\n'
     subprocess.run(["bash", "-ec", program + script], cwd=folder, env=os.environ | variables, check=True)
 
@@ -264,6 +267,29 @@ def test_a_category_is_renamed(store, server, tmp_path):
             assert content(renamed, "guest-") == content(store, "guest-")
             assert list(store.streams("snapshot-"))
             assert not [*renamed.streams("booking-"), *renamed.streams("snapshot-")]
+    finally:
+        target.kill()
+
+
+def test_a_migration_keeps_a_stream_that_the_new_store_has_trimmed_further(store, server, tmp_path):
+    page = (ROOT / "docs/guides/import-export.md").read_text()
+    [loop] = [block for block in re.findall(r"(?s)```python\n(.*?)```", page) if "deleted.jsonl" in block]
+    streams, target = ["cart-1", "cart-2"], Server(tmp_path / "new")
+    try:
+        addresses = {"old:9090": f"127.0.0.1:{server.port}", "new:9090": f"127.0.0.1:{target.port}"}
+        for stream in streams * 4:
+            store.append(stream, "Added")
+        run_block("old:9090 > events.jsonl", tmp_path, addresses)
+        run_block("new:9090 events.jsonl", tmp_path, addresses)
+        store.trim("cart-1", keep=3)
+        store.append("cart-2", "Added")
+        store.trim("cart-2", keep=1)
+        run_block("> rest.jsonl", tmp_path, addresses)
+        run_block("> deleted.jsonl", tmp_path)
+        with SierraDB(addresses["new:9090"]) as new:
+            new.trim("cart-1", keep=2)
+            exec(dedent(loop), {"new": new, "Path": tmp_path.joinpath})
+            assert [[e.version for e in new.read(stream)] for stream in streams] == [[2, 3], []]
     finally:
         target.kill()
 
