@@ -271,13 +271,17 @@ func (w *fakeSite) tool(m *fakeMachine, c call, isHalf bool) (string, bool) {
 		if source == nil || *last != (fakeDir{}) || flags["--before"] == unknownID {
 			return "", false
 		}
+		count, _ := strconv.Atoi(flags["bucket.count"])
+		if _, acceptsLoss := flags["--accept-loss"]; count%source.buckets != 0 && !acceptsLoss {
+			return "", false // the groups would be lost
+		}
 		if isCheck {
 			size := (fakeStoreKiB + w.trimmedKiB) << 10
 			return fmt.Sprintf(`{"buckets":%d,"partitions":64,"bytes":%d}`, source.buckets, size), true
 		}
 		last.hasRest = isHalf
-		if buckets, _ := strconv.Atoi(flags["bucket.count"]); !isHalf {
-			last.store = &fakeStore{events: source.archived, buckets: max(buckets, source.buckets)}
+		if !isHalf {
+			last.store = &fakeStore{events: source.archived, buckets: max(count, source.buckets)}
 		}
 		return "", true
 	}

@@ -149,7 +149,7 @@ func TestRefusalsBeforeTheOutage(t *testing.T) {
 		f("not confirmed", v, func(d *fakeCopy) { d.refuses = true })
 	}
 	f("name a new one", restore(Restore{Dir: dir1}), nothing)
-	f("must be a multiple of 4", restore(Restore{Dir: dir2, Buckets: 6}), nothing)
+	f("must be a multiple of 4", restore(Restore{Dir: dir2, Flags: []string{"--set=bucket.count=6"}, Buckets: 6}), nothing)
 	f("restore has failed. This run has stopped no node", restore(Restore{Dir: dir2, From: "s3://other"}), nothing)
 	f("db3 has files in", split, func(d *fakeCopy) { d.machine("db3").at(dir2).hasRest = true })
 	f("db1 has no disk mounted", split, func(d *fakeCopy) {

@@ -104,7 +104,6 @@ func (o *Operator) checkDirectories(r Restore, earlier plan) error {
 func (o *Operator) flagsToCheck(p plan, state State) []string {
 	isBefore := func(flag string) bool { return strings.HasPrefix(flag, "--before=") }
 	i := slices.IndexFunc(p.Flags, isBefore)
-	isSet := func(flag string) bool { return strings.HasPrefix(flag, "--set=") }
 	if i < 0 || slices.ContainsFunc(p.Flags, isSet) { // the two together need --accept-loss
 		return p.Flags
 	}
@@ -116,6 +115,8 @@ func (o *Operator) flagsToCheck(p plan, state State) []string {
 	isOfMoment := func(flag string) bool { return isBefore(flag) || strings.HasPrefix(flag, "--undo-from=") }
 	return slices.DeleteFunc(slices.Clone(p.Flags), isOfMoment)
 }
+
+func isSet(flag string) bool { return strings.HasPrefix(flag, "--set=") }
 
 // isInside reports whether a path is a directory, or lies in it.
 func isInside(path, dir string) bool { return strings.HasPrefix(path+"/", dir+"/") }
@@ -142,30 +143,44 @@ func (o *Operator) confirmRestore(p, earlier plan, lackOfRoom string) error {
 		strings.Join(append([]string{p.Source}, p.Flags...), " "), text+lackOfRoom)
 }
 
-// checkSource lets the first node read the archive with the keys of the service. It returns the size of the logs there.
+// checkSource checks the archive and the flags of the restore. It returns the size of the logs in the archive.
 func (o *Operator) checkSource(p plan, r Restore, state State) (size int64, _ error) {
-	// The new directory itself may have what an interrupted run has left.
-	paths := []string{p.Source, p.New + ".check"}
-	args := slices.Concat([]string{"restore", "--check", "--json"}, o.flagsToCheck(p, state), paths)
-	output, err := o.call(o.machines[0], nil, "tool", args...)
-	if errors.Is(err, errRefused) && p.Source == o.Cluster.Settings["backup.to"] {
-		return 0, fmt.Errorf("%w. To name one of several archives, add --from URL", err)
-	}
+	// The first check is without bucket.count, because the tool offers --accept-loss for counts that are refused here.
+	unsplit := p
+	unsplit.Flags = slices.DeleteFunc(slices.Clone(p.Flags), isSet)
+	counts, err := o.readSource(unsplit, state)
 	if err != nil {
-		return 0, err
-	}
-	var counts struct {
-		Buckets, Partitions int
-		Bytes               int64
-	}
-	if err := json.Unmarshal([]byte(output), &counts); err != nil {
 		return 0, err
 	}
 	if r.Buckets%max(counts.Buckets, 1) != 0 || r.Buckets > counts.Partitions {
 		return 0, fmt.Errorf("bucket.count must be a multiple of %d, up to partition.count, which is %d", counts.Buckets,
 			counts.Partitions)
 	}
-	return counts.Bytes, nil
+	if slices.ContainsFunc(p.Flags, isSet) {
+		counts, err = o.readSource(p, state)
+	}
+	return counts.Bytes, err
+}
+
+// sourceCounts is what restore --check prints.
+type sourceCounts struct {
+	Buckets, Partitions int
+	Bytes               int64
+}
+
+// readSource lets the first node read the archive with the keys of the service.
+func (o *Operator) readSource(p plan, state State) (counts sourceCounts, _ error) {
+	// The new directory itself may have what an interrupted run has left.
+	paths := []string{p.Source, p.New + ".check"}
+	args := slices.Concat([]string{"restore", "--check", "--json"}, o.flagsToCheck(p, state), paths)
+	output, err := o.call(o.machines[0], nil, "tool", args...)
+	if errors.Is(err, errRefused) && p.Source == o.Cluster.Settings["backup.to"] {
+		return counts, fmt.Errorf("%w. To name one of several archives, add --from URL", err)
+	}
+	if err == nil {
+		err = json.Unmarshal([]byte(output), &counts)
+	}
+	return counts, err
 }
 
 // checkWriters sees that nobody appends while the archive gets a new point, since the proof would fail otherwise.
