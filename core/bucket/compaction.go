@@ -130,9 +130,9 @@ func (b *Bucket) Compacted() (through deletion.Mark, why string) {
 		through, stale = min(through, o.First-1), stale+1
 	}
 	if left+stale > 0 && c.failed != nil {
-		why = "a sweep has failed: " + c.failed.Error()
+		why = "a compaction has failed: " + c.failed.Error()
 	} else if left > 0 {
-		why = fmt.Sprintf("segments to sweep: %d", left)
+		why = fmt.Sprintf("segments to compact: %d", left)
 	} else if stale > 0 {
 		why = fmt.Sprintf("index files to rebuild: %d", stale)
 	}

@@ -202,7 +202,7 @@ func (w *rewrite) check(p *job.Pace, lastCRC uint32) error {
 
 func (c *compactor) endRewrite(w *rewrite, failed error) (*job.Job, error) {
 	o := &c.b.opts
-	next, err := w.install(cmp.Or(failed, c.b.writable("sweep")))
+	next, err := w.install(cmp.Or(failed, c.b.writable("compaction")))
 	switch {
 	case err != nil:
 		// A copy that stays has no deleted event that the segment lacks. So the segment's debt keeps anybody from

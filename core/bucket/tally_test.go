@@ -42,7 +42,7 @@ func (f *deletingLog) tick() {
 	if c.Overdue(1000, week) || f.NeedsSeal(1000, week) || c.Next(1000, week) != nil || c.NextPacking() != nil {
 		f.t.Fatal("there is work")
 	}
-	if _, why := f.Compacted(); !strings.HasPrefix(why, "segments to sweep") || f.Bytes() == 0 || f.StoredBytes() == 0 {
+	if _, why := f.Compacted(); !strings.HasPrefix(why, "segments to compact") || f.Bytes() == 0 || f.StoredBytes() == 0 {
 		f.t.Fatalf("%d bytes, %d on the disk, left: %q", f.Bytes(), f.StoredBytes(), why)
 	}
 }
@@ -128,7 +128,7 @@ func TestTrim_StreamsThatSpanManySegments(t *testing.T) {
 	f.record(deletion.Record{Kind: deletion.Trim, Firsts: slices.Concat(trim("searched", 65).Firsts,
 		trim("dense", 4).Firsts, slices.Repeat(trim("long", 2).Firsts, 125), trim("inner", 3).Firsts)})
 	f.wantCompacted(1000, 65+3+4) // all their events are dead
-	if _, why := f.Compacted(); why != fmt.Sprint("segments to sweep: ", 1+segments+1) {
+	if _, why := f.Compacted(); why != fmt.Sprint("segments to compact: ", 1+segments+1) {
 		t.Errorf("with %d segments in the span, %q are left", segments, why)
 	}
 }

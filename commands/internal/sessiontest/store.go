@@ -351,7 +351,7 @@ func (f *Store) deleteEvents(q *event.Query) {
 	case event.ProveCompacted:
 		d.Nodes = []event.CompactedNode{{Node: 0}, {Node: 1}}
 		if !d.Hurry {
-			d.Nodes[1].Left = "bucket 2: segments to sweep: 1"
+			d.Nodes[1].Left = "bucket 2: segments to compact: 1"
 		}
 		if d.Purge {
 			d.Archive = &event.ArchivedDeletions{Left: "bucket 3: it is being removed"}

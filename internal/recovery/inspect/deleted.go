@@ -157,7 +157,7 @@ func (r *reporter) doubt() string {
 	case !r.reached:
 		return "the log does not have the position, so it may have what was deleted up to there"
 	case r.deletions.inRound:
-		return "a rule was still being applied, so it may have what that deletes"
+		return "a retention policy was still being applied, so it may have what that deletes"
 	}
 	return ""
 }
