@@ -37,8 +37,9 @@ Each line is a JSON object. The file is in UTF-8, or in UTF-16 with a byte order
 mark. The fields stream, name and id are required, and the others optional:
   - id is a UUID, by which a repeated import recognizes the stored events.
   - time is the timestamp, which is stored in whole milliseconds. Write it in
-    RFC 3339, as 14 digits such as 20260301143000, or as milliseconds since
-    1970. Without a zone, it is in UTC. The default is the node's present time.
+    RFC 3339, as 14 digits such as 20260301143000, or as milliseconds
+    since 1970. Without a zone, it is in UTC. The default is the node's
+    present time.
   - data and metadata are stored as they are written, except that a JSON string
     loses its quotes, and null means empty. Give binary content as data_base64
     or metadata_base64.

@@ -10,8 +10,8 @@ import java.util.function.Supplier;
 
 /**
  * Says how the events of a stream become a state, for {@link SierraDB#load(String, Aggregate)} and
- * {@link SierraDB#decideStream(String, Aggregate, Function)}. It keeps nothing between calls, so one serves all streams
- * and threads.
+ * {@link SierraDB#decideStream(String, Aggregate, Function, DecisionOption...)}. It keeps nothing between calls, so one
+ * serves all streams and threads.
  *
  * @param <S> the type of the state, which may be null
  */
