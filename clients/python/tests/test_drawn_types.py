@@ -11,12 +11,12 @@ from enum import Enum
 from functools import cached_property
 from itertools import count
 from threading import Lock
-from typing import Annotated, Any, NamedTuple
+from typing import Annotated, Any, Literal, NamedTuple
 from uuid import UUID, uuid4
 from zoneinfo import ZoneInfo
 
 import pytest
-from pydantic import BaseModel, Field, PlainSerializer, SecretStr, create_model, model_validator
+from pydantic import BaseModel, Field, OnErrorOmit, PlainSerializer, SecretStr, create_model, model_validator
 
 from sierradb import Aggregate, Codec, EventType, IncompleteHistory, New, Unreadable
 from sierradb.pydantic import Binary
@@ -179,6 +179,37 @@ def test_a_model_is_checked_although_pydantic_builds_it_at_its_first_use(hint, d
     """So it does with a model that names a later class."""
     model = create_model("Paid", __config__={"defer_build": True}, extra=(hint, Field(**default)))
     assert outcome(EventType("Paid", model), data, caplog) == "refused"
+
+
+class Setting(BaseModel, frozen=True):
+    name: str
+    value: int | str | date
+    rank: int = 0
+
+
+@pytest.mark.parametrize("kind", [set, frozenset])
+def test_a_set_of_models_is_read_in_any_order(kind, caplog):
+    settings = paid("model", kind[Setting])
+    extra = [{"name": f"n{i // 2}", "value": [i, str(i), "2026-03-31"][i % 3]} for i in range(30)]
+    extra[0]["rank"] = 0
+    chance = random.Random(1)
+    for _ in range(20):
+        chance.shuffle(extra)
+        assert len(settings.read(stored({"cents": 5, "extra": extra})).extra) == 30
+    for fault, text in ({"rank": "7"}, "data.rank is stored with another type"), ({"fee": 1}, "has the field fee"):
+        with pytest.raises(Unreadable, match=text):
+            settings.read(stored({"cents": 5, "extra": [*extra, {"name": "last", "value": 1} | fault]}))
+    times = paid("model", list[create_model("Time", extra=(datetime, ...))])
+    assert outcome(times, {"cents": 5, "extra": [{"extra": "20260331"}]}, caplog) == "refused"
+
+
+def test_an_invalid_element_is_not_omitted(caplog):
+    hint = list[OnErrorOmit[Literal["a"]]]
+    assert outcome(paid("model", hint), {"cents": 5, "extra": ["a", None, "a"]}, caplog) == "read"
+    for extra in ["a", "secret"], ["secret"]:
+        assert outcome(paid("model", hint), {"cents": 5, "extra": extra}, caplog) == "refused"
+    tolerant = EventType("Paid", create_model("Paid", extra=(hint, ...)), unread=["extra"])
+    assert tolerant.read(stored({"extra": ["a", "secret"]})).extra == ["a"]
 
 
 @pytest.mark.parametrize("hint", [datetime, timedelta, list[datetime], date])

@@ -212,8 +212,8 @@ class EventType(Generic[Data]):
             with suppress(Exception):  # a program that only reads may have no encoder
                 encoded = self._codec.encode(data)
         if model or encoded != stored:
-            aliases = model.aliases if model else None
-            check = ReadCheck(stored, decode, data, partial(self._may_skip, e), self._unstored, aliases)
+            aliases, omits = (model.aliases, model.omits) if model else (None, False)
+            check = ReadCheck(stored, decode, data, partial(self._may_skip, e), self._unstored, aliases, omits)
             if has_code:
                 check.read_again()
             check.compare(stored, encoded)

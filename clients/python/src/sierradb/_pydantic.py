@@ -135,6 +135,11 @@ class Declaration:
         )
 
     @cached_property
+    def omits(self) -> bool:
+        """Whether a part has `OnErrorOmit`."""
+        return any(node.get("on_error") == "omit" for node in self._schema_nodes())
+
+    @cached_property
     def aliases(self) -> Aliases:
         aliases: Aliases = {}
         for node in self._schema_nodes():

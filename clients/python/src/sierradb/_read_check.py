@@ -5,8 +5,10 @@ set to null for one more read, and was read only if that changes the result.
 """
 
 import re
+from collections import defaultdict
 from collections.abc import Callable, Container
 from itertools import zip_longest
+from operator import is_
 from typing import Any
 
 from ._codec import VARIES, Misfit, UnknownField, name_of
@@ -55,7 +57,8 @@ def watched(value: Any, lookups: dict[int, set[object]]) -> Any:
 
 
 class ReadCheck:
-    """Checks one read, in which `decode` has made `data` of `stored`. Only a model of pydantic has `aliases`."""
+    """Checks one read, in which `decode` has made `data` of `stored`. Only a model of pydantic has `aliases`.
+    With `omits`, it may leave out the elements of a list that are invalid."""
 
     def __init__(
         self,
@@ -65,6 +68,7 @@ class ReadCheck:
         may_skip: Callable[[str], bool],
         unstored: Container[str],
         aliases: Aliases | None,
+        omits: bool,
     ) -> None:
         self._stored = stored
         self._decode = decode
@@ -72,6 +76,7 @@ class ReadCheck:
         self._may_skip = may_skip
         self._unstored = unstored
         self._aliases = aliases
+        self._omits = omits
         self._lookups: dict[int, set[object]] = {}  # by the id of a stored object
         self._effective: set[object] = set()  # the fields whose null has changed the result
 
@@ -87,11 +92,21 @@ class ReadCheck:
     def compare(self, stored: Any, encoded: Any) -> None:
         """Takes a part of the stored JSON, and the part that the data has in its place, or None."""
         if type(stored) is list:
-            for part, other in zip_longest(stored, encoded if type(encoded) is list else ()):
-                if type(part) is dict or type(part) is list:
-                    self.compare(part, other)
+            others = encoded if type(encoded) is list else []
+            try:
+                self._compare_elements(stored, others)
+            except (Misfit, UnknownField):  # a set is encoded in an order of its own
+                ordered = _in_order_of(stored, others)
+                if all(map(is_, ordered, others)):
+                    raise
+                self._compare_elements(stored, ordered)
         elif type(stored) is dict:
             self._compare_fields(stored, encoded if type(encoded) is dict else {})
+
+    def _compare_elements(self, stored: list[Any], encoded: list[Any]) -> None:
+        for part, other in zip_longest(stored, encoded):
+            if type(part) is dict or type(part) is list:
+                self.compare(part, other)
 
     def _compare_fields(self, stored: dict[str, Any], encoded: dict[str, Any]) -> None:
         lookups = self._lookups.get(id(stored), ())
@@ -107,6 +122,8 @@ class ReadCheck:
                 other = encoded[written]
                 if _is_converted(part, other):
                     raise Misfit(f"data.{name_of(key)} is stored with another type, so its meaning would be a guess")
+                if self._omits and _omits_element(part, other) and not self._may_skip(key):
+                    raise Misfit(f"data.{name_of(key)} has an invalid element, which only the option unread may omit")
             elif part == other:
                 continue
             elif key not in lookups and not (key in encoded and (kind is dict or _ITERATED in lookups)):
@@ -136,6 +153,36 @@ class ReadCheck:
         return has_effect
 
 
+def _in_order_of(stored: list[Any], encoded: list[Any]) -> list[Any]:
+    """For each stored element, the encoded one that has most of its values, or else one that is left over."""
+    values = [_values_in(part) for part in encoded]
+    holders = defaultdict(set)
+    for index, own in enumerate(values):
+        for value in own:
+            holders[value].add(index)
+    wanted = [_values_in(part) & holders.keys() for part in stored]
+    partners: dict[int, int] = {}
+    # An element that has only some of the values of another must not take the partner of that.
+    for at in sorted(range(len(stored)), key=lambda at: -len(wanted[at])):
+        rarest = min(filter(None, map(holders.get, wanted[at])), key=len, default=None)  # so the search stays short
+        if rarest:
+            _, _, index = min((-len(values[i] & wanted[at]), len(values[i]), i) for i in rarest)
+            partners[at] = index
+            for value in values[index]:
+                holders[value].remove(index)
+    rest = (encoded[index] for index in sorted(set(range(len(encoded))) - set(partners.values())))
+    return [encoded[partners[at]] if at in partners else next(rest, None) for at in range(len(stored))]
+
+
+def _values_in(part: Any, key: str = "") -> set[tuple[str, type, Any]]:
+    """The values at any depth, each with the name of its field."""
+    if type(part) is dict:
+        return {value for name, inner in part.items() for value in _values_in(inner, name)}
+    if type(part) is list:
+        return {value for inner in part for value in _values_in(inner, key)}
+    return {(key, type(part), part)} if isinstance(part, str | int | float) else set()
+
+
 def _is_converted(stored: Any, encoded: Any) -> bool:
     """Whether a value has got another type of JSON, or its digits have become a time."""
     if type(stored) is dict and type(encoded) is dict:
@@ -144,6 +191,12 @@ def _is_converted(stored: Any, encoded: Any) -> bool:
     if after and not _kinds(before) <= _kinds(after):
         return True
     return _count(str.isdigit, before) > _count(str.isdigit, after) and _count(_DAY.match, after) > 0
+
+
+def _omits_element(stored: Any, encoded: Any) -> bool:
+    """A set also gets shorter if an element is stored twice."""
+    before, after = _elements(stored), _elements(encoded)
+    return len(before) > len(after) and len(set(map(repr, before))) > len(after)
 
 
 def _elements(value: Any) -> list[Any]:
