@@ -17,6 +17,7 @@ from zoneinfo import ZoneInfo
 
 import pytest
 from pydantic import BaseModel, Field, OnErrorOmit, PlainSerializer, SecretStr, create_model, model_validator
+from pydantic.dataclasses import dataclass as pydantic_dataclass
 
 from sierradb import Aggregate, Codec, EventType, IncompleteHistory, New, Unreadable
 from sierradb.pydantic import Binary
@@ -179,6 +180,17 @@ def test_a_model_is_checked_although_pydantic_builds_it_at_its_first_use(hint, d
     """So it does with a model that names a later class."""
     model = create_model("Paid", __config__={"defer_build": True}, extra=(hint, Field(**default)))
     assert outcome(EventType("Paid", model), data, caplog) == "refused"
+
+
+@pytest.mark.parametrize("defer_build", [False, True])
+def test_a_dataclass_of_pydantic_has_the_defaults_of_its_fields(defer_build, caplog):
+    def read(hint, **default):
+        namespace = {"__annotations__": {"cents": int, "extra": hint}, "extra": Field(**default)}
+        kind = pydantic_dataclass(type("Paid", (), namespace), config={"defer_build": defer_build})
+        return outcome(EventType("Paid", kind), {"cents": 5}, caplog)
+
+    assert read(int, default=1, ge=0) == read(list[str], default_factory=list) == "read"
+    assert read(int, ge=0) == read(UUID, default_factory=uuid4) == "refused"
 
 
 class Setting(BaseModel, frozen=True):

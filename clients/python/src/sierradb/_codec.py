@@ -291,8 +291,12 @@ def _missing(field: Field[Any], hint: Any) -> Any:
     """The value of a field that the JSON lacks."""
     if field.default_factory is not MISSING:
         return field.default_factory()
-    if field.default is not MISSING:
-        return field.default
+    default: Any = field.default
+    if type(default).__module__ == "pydantic.fields":  # the result of its `Field` stands in place of the default
+        if not default.is_required():
+            return default.get_default(call_default_factory=True)
+    elif default is not MISSING:
+        return default
     if NoneType not in get_args(getattr(hint, "__value__", hint)):
         raise Misfit("the field is missing")
     return None
