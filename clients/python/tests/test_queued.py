@@ -1,6 +1,7 @@
 """Queued statements, and the wake of `wait`. clients/cases/read-models.json has what all clients share."""
 
 import asyncio
+import re
 import sqlite3
 from contextlib import closing, nullcontext
 from dataclasses import dataclass
@@ -163,3 +164,20 @@ def test_a_framework_sends_the_queue(db: SierraDB, database: Path, stream: str, 
 
     db.read_model("m", connect, **cases(stream, handle)).catch_up()
     assert values_in(database) == [100, 200, 30]
+
+
+def test_a_comment_hides_no_later_statement(db: SierraDB, database: Path, stream: str) -> None:
+    sqlalchemy = pytest.importorskip("sqlalchemy")
+    engine = sqlalchemy.create_engine(f"sqlite:///{database}")
+
+    @sqlalchemy.event.listens_for(engine, "do_executemany")
+    def send_as_one_text(cursor: Any, statement: str, rows: Any, _: Any) -> bool:
+        """So does the execute_batch of psycopg2."""
+        text = re.sub("--.*", "", ";".join([statement] * len(rows)))
+        for part, row in zip(text.split(";"), rows, strict=False):
+            cursor.execute(part, row)
+        return True
+
+    moves = cases(stream, lambda sql, e: sql.queue("INSERT INTO moves VALUES (?) -- one row", [e.data.cents]))
+    db.read_model("m", engine.connect, **moves).catch_up()
+    assert values_in(database) == [1, 2, 3]

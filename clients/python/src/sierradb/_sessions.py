@@ -324,8 +324,10 @@ class _SQLAlchemy(_Framework):
         await self.flush()
         core = await self._core()
         for statement, rows in runs:
+            # With executemany_mode="values_plus_batch", psycopg2 would append the next statement to a comment.
+            text = statement + "\n" if "--" in statement else statement
             for values in [rows] if len(rows) > 1 and _CHANGE.match(statement) else rows:
-                await result_of(core.exec_driver_sql(statement, values or None))
+                await result_of(core.exec_driver_sql(text, values or None))
 
     async def text(self, query: str) -> str:
         core = await self._core()
