@@ -166,6 +166,9 @@ func (t *EventType[T]) misfit(schema int, err error) string {
 	if varying, ok := errors.AsType[*jsondata.VaryingError](err); ok {
 		return "would give different results, because " + varying.Error()
 	}
+	if rounded, ok := errors.AsType[*jsondata.RoundedError](err); ok {
+		return "would be rounded, because " + rounded.Error()
+	}
 	why := "has data that does not fit its type"
 	if missing, ok := errors.AsType[*jsondata.MissingError](err); ok {
 		why += ": " + missing.Error()

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -130,4 +131,33 @@ func TestEventType_ReadDecodesALargePayloadNoMoreOften(t *testing.T) {
 		t.Errorf("300 lines are decoded %d times, and 600 lines %d times", few, many)
 	}
 	decodings("has the field fee,", 300, `{"Quantity":0,"fee":1}`)
+}
+
+func TestEventType_ReadRoundsNoNumberToAFloat32(t *testing.T) {
+	type plain struct {
+		Rate float32 `json:"rate"`
+	}
+	type nested struct {
+		Rate map[string][]*float32 `json:"rate"`
+	}
+	type quoted struct {
+		Rate float32 `json:"rate,string"`
+	}
+	f := func(want string, numbers ...string) {
+		t.Helper()
+		for _, n := range numbers {
+			wantRefusal(t, want, reading(`{"rate":`+n+`}`, client.EventType[plain]{}))
+			wantRefusal(t, want, reading(`{"rate":{"secret":[1,`+n+`]}}`, client.EventType[nested]{}))
+			wantRefusal(t, want, reading(`{"rate":"`+n+`"}`, client.EventType[quoted]{}))
+		}
+	}
+	f("the field rate has more digits than a float32", "16777217", "1234567.89", "-0.123456789", "1e-50")
+	// Other writers print a float32 with more digits than it needs.
+	f("", "0.1", "19.990000", "-16777216", "0.100000001", "0.10000000149011612", "1.0E10", "0.00000000", "0e0")
+	for bits := uint32(1); bits < 0x7f800000; bits += 1<<20 - 1 {
+		for _, rate := range []float32{math.Float32frombits(bits), math.Float32frombits(bits >> 23 << 23)} {
+			wantRefusal(t, "", reading(string(client.EventType[plain]{Name: "N"}.New("s", plain{rate}).Payload),
+				client.EventType[plain]{}))
+		}
+	}
 }

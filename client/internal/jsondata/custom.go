@@ -27,7 +27,7 @@ func (c *checker) checkCustom(s *shape, text []byte) {
 	second, _ := s.read(text)
 	path, isVarying := first.difference(second)
 	if isVarying && !bytes.Equal(first.written, second.written) {
-		c.varying = &VaryingError{Part: s.custom.Name() + path}
+		c.failure = &VaryingError{Part: s.custom.Name() + path}
 		return
 	}
 	stored := treeOf(text)

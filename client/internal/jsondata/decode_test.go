@@ -44,7 +44,8 @@ func FuzzDecode(f *testing.F) {
 		if err := unmarshal(quick.text, &want); err != nil || !reflect.DeepEqual(got, want) {
 			t.Fatalf("%q gives %+v, want %+v, %v", text, got, want, err)
 		}
-		if found, err := s.check(quick.text, nil); err != nil || !reflect.DeepEqual(found.unknown, quick.unknown) {
+		found, err := s.check(quick.text, nil)
+		if !reflect.DeepEqual(err, quick.failure) || !reflect.DeepEqual(found.unknown, quick.unknown) {
 			t.Fatalf("%q has the unknown fields %q, want %q, %v", text, quick.unknown, found.unknown, err)
 		}
 		return true

@@ -126,7 +126,7 @@ func (s *shape) decode(payload []byte, unread []string, pointer reflect.Value) (
 	}
 	quick := checker{scanner: scanner{text: payload}, unread: unread}
 	if utf8.Valid(payload) && json.Valid(payload) && quick.decode(s, pointer.Elem()) {
-		return quick.unknown, quick.varying
+		return quick.unknown, quick.failure
 	}
 	pointer.Elem().SetZero()
 	err := unmarshal(payload, pointer.Interface())
@@ -157,7 +157,7 @@ func (s *shape) check(payload []byte, unread []string) (findings, error) {
 	if missing := c.check(s); missing != nil {
 		return findings{}, missing
 	}
-	return c.findings, c.varying
+	return c.findings, c.failure
 }
 
 // CheckCustom returns an error if a part of T with its own methods for JSON does not read all of its part of a payload.
@@ -185,7 +185,7 @@ type checker struct {
 type findings struct {
 	nulls   []null
 	unknown []string // names of fields
-	varying error
+	failure error    // a VaryingError or a RoundedError
 }
 
 // A null stands for an empty slice or map.
@@ -209,6 +209,11 @@ func (c *checker) check(s *shape) *MissingError {
 		return c.checkFields(s.fields)
 	case s.kind != reflect.Invalid && s.kind != reflect.Struct && (first == '{' || first == '['):
 		return c.checkElements(s, first == '{')
+	case s.basic == reflect.Float32:
+		if !fitsFloat32(c.value()) {
+			c.failure = &RoundedError{string(c.field)}
+		}
+		return nil
 	}
 	c.value()
 	return nil
