@@ -21,8 +21,9 @@ type extent struct {
 	key       uuid.UUID
 
 	// A request that names a stream without a key gets WRONGKEY if another key has a stream with that id.
-	isHome bool
-	stream string // empty for a transaction of several streams
+	isHome       bool
+	stream       string
+	otherStreams []string // of a transaction
 }
 
 type extentWidth uint8
@@ -38,9 +39,12 @@ func extentOfAppend(t *event.Transaction) extent {
 	if t.Unless != nil { // a condition is a read of the partition
 		e.width = wholePartition
 	}
-	hasOtherStream := func(ev event.NewEvent) bool { return ev.Stream != t.Events[0].Stream }
-	if len(t.Events) > 0 && !slices.ContainsFunc(t.Events[1:], hasOtherStream) {
-		e.stream = t.Events[0].Stream
+	for i := range t.Events {
+		if stream := t.Events[i].Stream; i == 0 {
+			e.stream = stream
+		} else if stream != t.Events[i-1].Stream {
+			e.otherStreams = append(e.otherStreams, stream)
+		}
 	}
 	return e
 }
@@ -63,12 +67,18 @@ func (e *extent) affects(read *extent) bool {
 	switch {
 	case read.width == wholeBuckets:
 		return true
-	case read.isHome && !e.isHome && (e.stream == read.stream || e.stream == ""):
+	case e.causesWrongKey(read):
 		return true
 	case e.width == wholePartition || read.width == wholePartition:
 		return e.partition == read.partition
 	}
 	return e.key == read.key
+}
+
+// causesWrongKey reports whether an append with the extent e can make another request fail with WRONGKEY.
+func (e *extent) causesWrongKey(other *extent) bool {
+	return other.isHome && !e.isHome && e.key != other.key &&
+		(e.stream == other.stream || slices.Contains(e.otherStreams, other.stream))
 }
 
 // follows reports whether the request of c has to wait for that of an earlier command, because one of them is an append
@@ -79,6 +89,9 @@ func (c *call) follows(earlier *call) bool {
 	case earlier.state == callDone, r.bucket != e.bucket && r.bucket != allBuckets && e.bucket != allBuckets:
 		return false
 	case r.append != nil && e.append != nil:
+		if earlier.extent.causesWrongKey(&c.extent) { // the leader looks for other keys only among committed events
+			return true
+		}
 		return earlier.state == callWaiting
 	case r.append != nil:
 		return c.extent.affects(&earlier.extent)

@@ -86,6 +86,13 @@ func TestExtent_StreamIDUnderAnotherKey(t *testing.T) {
 	f(1, "EMAPPEND OTHER_KEY b Made a Made", "ESVER a")
 	f(2, "EMAPPEND OTHER_KEY b Made b Made", "ESVER a")
 	f(2, "EAPPEND a Made PARTITION_KEY OTHER_KEY", "ESVER a PARTITION_KEY {a}")
+
+	// An append without a key would else begin a second stream with the id.
+	f(2, "EAPPEND a Made PARTITION_KEY OTHER_KEY", "ESVER SAME_PARTITION", "EAPPEND a Made")
+	f(1, "EAPPEND a Made PARTITION_KEY OTHER_KEY", "EAPPEND a Made", "EAPPEND SAME_BUCKET Made PARTITION_KEY OTHER_KEY")
+	f(1, "EMAPPEND OTHER_KEY b Made a Made", "EAPPEND a Made")
+	f(2, "EMAPPEND OTHER_KEY b Made c Made", "EAPPEND a Made")
+	f(2, "EMAPPEND {a} a Made {a}b Made", "EAPPEND a Made")
 }
 
 func TestExtent_AppendsOfABucketStayInOrder(t *testing.T) {

@@ -5,19 +5,20 @@ package session
 // pipelining client reads its own earlier writes, and never its later ones. Only if a bucket has both reads and appends
 // does the session compare their extents.
 //
-// Appends to the same bucket don't wait for each other: the bucket handles them in the order in
-// which they were sent, with a common sync. Nor do reads of single partitions (see readOrder), or searches
-// for ids; other reads do. A deletion, a change of a group or a Sequential command waits for all earlier requests,
-// and all later ones wait for it.
+// Appends to the same bucket don't wait for each other, unless one can make the other fail with WRONGKEY: the bucket
+// handles them in the order in which they were sent, with a common sync. Nor do reads of single partitions (see
+// readOrder), or searches for ids; other reads do. A deletion, a change of a group or a Sequential command waits for
+// all earlier requests, and all later ones wait for it.
 type openRequests struct {
 	appends, reads       []int // by bucket
+	homeAppends          []int // by bucket: the appends that name no key
 	allAppends, allReads int   // the sum of appends; the reads of allBuckets
 	all, alone           int
 	byScope              [readScopes]int
 }
 
 func newOpenRequests(buckets int) openRequests {
-	return openRequests{appends: make([]int, buckets), reads: make([]int, buckets)}
+	return openRequests{appends: make([]int, buckets), reads: make([]int, buckets), homeAppends: make([]int, buckets)}
 }
 
 // count adds n requests like r.
@@ -30,6 +31,9 @@ func (t *openRequests) count(r *request, n int) {
 	case r.append != nil:
 		t.appends[r.bucket] += n
 		t.allAppends += n
+		if r.isHomeAppend {
+			t.homeAppends[r.bucket] += n
+		}
 	case r.bucket == allBuckets:
 		t.allReads += n
 	default:
@@ -46,7 +50,16 @@ func (s *Session) isBlocked(c *call, t *openRequests) bool {
 	if t.hasReadsBefore(r.scope) {
 		return true
 	}
-	return t.hasOtherKind(r) && s.followsAny(c)
+	return (t.hasOtherKind(r) || t.mixesKeys(r)) && s.followsAny(c)
+}
+
+// mixesKeys reports whether the bucket of an append has earlier appends with a key, and any without one.
+func (t *openRequests) mixesKeys(r *request) bool {
+	if r.append == nil {
+		return false
+	}
+	home := t.homeAppends[r.bucket]
+	return t.appends[r.bucket] > home && (home > 0 || r.isHomeAppend)
 }
 
 // hasOtherKind reports whether the bucket of an append has reads, or whether the buckets of a read have appends.
@@ -76,6 +89,7 @@ func (t *openRequests) hasReadsBefore(scope readScope) bool {
 func (t *openRequests) clear() {
 	clear(t.appends)
 	clear(t.reads)
+	clear(t.homeAppends)
 	t.allAppends = 0
 	t.allReads = 0
 	t.all = 0

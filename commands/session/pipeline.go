@@ -50,7 +50,7 @@ func (p *pipeline) pop(c *call) {
 	c.cmd = nil
 	c.req = request{}
 	c.next = request{}
-	c.extent.stream = "" // it points into the client's input
+	c.extent = extent{} // it points into the client's input
 	c.subscription = nil
 	if cap(c.Buf) > keepReply {
 		c.Buf = nil

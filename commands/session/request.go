@@ -27,6 +27,8 @@ type request struct {
 	ownAppend  *event.Append
 	ownQuery   *event.Query
 	ownRefusal func(prefix string) error
+
+	isHomeAppend bool // the append names no key; a copy, since a replica may have the append
 }
 
 // allBuckets is the bucket of a request that concerns more than one.
@@ -78,6 +80,7 @@ func (s *Session) prepare(c *call) {
 		t := &a.Transaction
 		t.Partition = route.PartitionOf(t.Key, s.partitions)
 		r.bucket = int(s.store.Bucket(t.Partition))
+		r.isHomeAppend = t.Home
 		c.extent = extentOfAppend(t)
 		return
 	}
