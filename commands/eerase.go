@@ -21,9 +21,8 @@ var EErase = Module{
 			"The event keeps its ids, stream, version and sequence. Reads return it with the name $erased, the timestamp 0, " +
 				"and empty metadata and payload. If several partitions have an event with this id, only the one that EGET " +
 				"returns is erased.",
-			"If the event is trimmed, the reply is NOTFOUND, but the command erases it all the same, so that no restore " +
-				"brings its content back. If the user may not delete in the event's stream, the reply is NOTFOUND, too, and " +
-				"nothing is erased.",
+			"The command also erases an event that is trimmed, so that no restore brings its content back. If the user may " +
+				"not delete in the event's stream, the reply is NOTFOUND, and nothing is erased.",
 			"The command also erases " + noteSnapshots,
 			noteDeleted,
 		},
@@ -45,15 +44,10 @@ func (c *eerase) Parse(a *Args) error {
 func (c *eerase) Done(call *Call) {
 	switch {
 	case call.Failed(c.req.Err):
-	case c.deletion.WasTrimmed:
-		tell(call, &c.deletion, "EERASE", c.deletion.Stream, fmt.Sprintf("version %d, which is trimmed", c.deletion.Version))
-		call.Fail(Errorf(NotFound, "event %s is trimmed; it is now erased, too, so no restore brings its content back",
-			c.req.ID))
 	case !c.req.Found && c.req.MayReach != nil:
-		call.Fail(Errorf(NotFound, "there is no event %s in the streams of delete=%s, or it is trimmed", c.req.ID,
-			call.User().Delete))
+		call.Fail(Errorf(NotFound, "there is no event %s in the streams of delete=%s", c.req.ID, call.User().Delete))
 	case !c.req.Found:
-		call.Fail(Errorf(NotFound, "there is no event %s, or it is trimmed", c.req.ID))
+		call.Fail(Errorf(NotFound, "there is no event %s", c.req.ID))
 	default:
 		tell(call, &c.deletion, "EERASE", c.deletion.Stream, fmt.Sprintf("version %d", c.deletion.Version))
 		call.Map(3)

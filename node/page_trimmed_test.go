@@ -67,7 +67,7 @@ func TestWithTrimmed_IsTheSameBeforeAndAfterCompactionAndRestart(t *testing.T) {
 		c.want("", deletion)
 	}
 	c.wantTrimmed("erased-2", "* FROM 0 COUNT 5000 PREFIX erased-")
-	c.want("NOTFOUND", "EERASE "+ids["erased-2"]) // it is trimmed
+	c.want("", "EERASE "+ids["erased-2"]) // it is trimmed
 
 	check := func() {
 		t.Helper()

@@ -35,7 +35,7 @@ func TestErase_TakesTheSnapshots(t *testing.T) {
 		c.want("", "ETRIM "+stream+" MINVERSION 0 ERASE PARTITION_KEY "+key)
 		c.want("", "ETRIM "+stream+" MINVERSION 1 PARTITION_KEY "+key)
 		c.wantNames(snapshots, []string{"Snapshot"}, "PARTITION_KEY", key)
-		c.want("NOTFOUND", "EERASE "+id) // it is trimmed
+		c.want("", "EERASE "+id) // it is trimmed
 		c.wantNames(snapshots, nil, "PARTITION_KEY", key)
 
 		c.want("", store)

@@ -1,7 +1,6 @@
 package tools
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -27,9 +26,7 @@ func TestArchive_ErasureEndsNoUndo(t *testing.T) {
 		awaitCompaction(t, c)
 		ask(t, c, "ETRIM", "order-1", "MINVERSION", 3, "ERASE")
 		ask(t, c, "EERASE", outside)
-		if _, err := c.Do(t.Context(), "EERASE", inside); !errors.Is(err, client.ErrNotFound) {
-			t.Errorf("the erasure of a trimmed event returns %v", err)
-		}
+		ask(t, c, "EERASE", inside) // it is trimmed
 		var err error
 		position, err = c.End(t.Context())
 		must(t, err)
