@@ -83,6 +83,16 @@ func TestErase_SparesOtherStreamsWithTheIDsOfTheAdapter(t *testing.T) {
 	c.wantNames("{acme}snapshots-1", []string{"Photographed", "Photographed"})
 }
 
+func TestErase_SparesOtherStreamsWithTheIDsOfSnapshots(t *testing.T) {
+	c := openFiltered(t, 1)
+	c.want("", "EAPPEND camera-{7} Mounted")
+	for _, expected := range []string{"empty", "0"} {
+		c.want("", "ETRIM camera-{7} MAXLEN 0 ERASE")
+		c.want("", "EAPPEND snapshot-camera-{7} Photographed EXPECTED_VERSION "+expected)
+	}
+	c.wantNames("snapshot-camera-{7}", []string{"Photographed", "Photographed"})
+}
+
 func TestKeep_SnapshotsExpireAfterTheirEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		db, err := Open(t.TempDir(), Options{Buckets: 1, Partitions: 4, JournalSize: -1})
@@ -99,11 +109,16 @@ func TestKeep_SnapshotsExpireAfterTheirEvents(t *testing.T) {
 		}
 		others := map[string]string{"{a-1}x": "snapshot-{a-1}x", "bb": "snapshot-{bb}", "c": "snapshot-a-3"}
 		c.want("", "EAPPEND {Shop}snapshots-door Photographed")
+		c.want("", "EAPPEND snapshot-a-{door} Photographed")
 		for n := range 2 {
 			for _, streams := range []map[string]string{expiring, others} {
 				for stream, snapshots := range streams {
 					c.want("", "EAPPEND "+stream+" E")
-					c.want("", "EAPPEND "+snapshots+" Saved"+strconv.Itoa(n)+" METADATA 1")
+					metadata := `{"revision":"1"}`
+					if snapshots == "{Shop}snapshots-1" {
+						metadata = "1"
+					}
+					c.want("", "EAPPEND "+snapshots+" Saved"+strconv.Itoa(n)+" METADATA", metadata)
 					c.want("", "ETRIM "+stream+" MAXLEN 0")
 				}
 			}
@@ -119,5 +134,6 @@ func TestKeep_SnapshotsExpireAfterTheirEvents(t *testing.T) {
 			<-time.After(8 * time.Second)
 		}
 		c.wantNames("{Shop}snapshots-door", []string{"Photographed"})
+		c.wantNames("snapshot-a-{door}", []string{"Photographed"})
 	})
 }

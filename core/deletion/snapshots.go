@@ -1,6 +1,7 @@
 package deletion
 
 import (
+	"bytes"
 	"slices"
 	"strconv"
 	"strings"
@@ -49,11 +50,15 @@ func IsAdapterSnapshots(stream string) bool {
 	return strings.HasPrefix(rest, adapterSnapshots)
 }
 
-// IsForeign says whether an event shows that its stream has no snapshots, although the id is like one of the adapter's.
-// Any program may have chosen such an id. The adapter stores a number as the metadata of each snapshot.
+// IsForeign says whether an event shows that its stream has no snapshots, although [IsSnapshots] holds for the id. Any
+// program may have chosen such an id. A snapshot of the clients has a fixed name, and a revision in its metadata. One
+// of the two is enough, because a spared snapshot would keep erased data. The adapter stores a number as the metadata.
 func IsForeign(stream, name string, metadata []byte) bool {
-	if !IsAdapterSnapshots(stream) || name == NoticeName(stream) || name == event.ErasedName {
+	if !IsSnapshots(stream) || name == NoticeName(stream) || name == event.ErasedName {
 		return false
+	}
+	if strings.HasPrefix(stream, route.SnapshotPrefix) { // the manual of 0.11.0 has its readers append Forgotten
+		return name != "Snapshot" && name != "Forgotten" && !bytes.Contains(metadata, []byte(`"revision":`))
 	}
 	_, err := strconv.ParseUint(string(metadata), 10, 64)
 	return err != nil

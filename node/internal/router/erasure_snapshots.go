@@ -42,11 +42,8 @@ func (r *Router) eraseWithSnapshots(k *await.Task, f *deleting, record *deletion
 
 // isSpared says whether an erasure leaves a stream alone, although its id is that of the erased stream's snapshots.
 func (r *Router) isSpared(k *await.Task, p event.PartitionID, snapshots event.StreamKey) (bool, error) {
-	if !deletion.IsAdapterSnapshots(snapshots.ID) {
-		return false, nil
-	}
 	// With 0.11.0, the adapter's users take a snapshot in order to keep an aggregate whose events they erase.
-	if r.Format() < segment.Format8 {
+	if deletion.IsAdapterSnapshots(snapshots.ID) && r.Format() < segment.Format8 {
 		return true, nil
 	}
 	var last foreignCheck

@@ -21,6 +21,16 @@ func SnapshotsOf(stream event.StreamKey) event.StreamKey {
 	return event.StreamKey{Key: stream.Key, ID: "snapshot-{" + stream.ID + "}"}
 }
 
+// SnapshotMetadata makes an event a snapshot, whatever its name is.
+const SnapshotMetadata = `{"revision":"1"}`
+
+// MaySpare says whether a stream of snapshots has an event that is no snapshot, so that the server may leave it alone.
+func (m *Model) MaySpare(snapshots event.StreamKey) bool {
+	return slices.ContainsFunc(m.recordsOfStream(snapshots), func(r *Record) bool {
+		return r.Name != "Reset" && string(r.Metadata) != SnapshotMetadata
+	})
+}
+
 // recordsOfStream returns the events of a stream, which need not exist.
 func (m *Model) recordsOfStream(stream event.StreamKey) []*Record {
 	if s := m.Streams[stream]; s != nil {
@@ -71,6 +81,9 @@ func (m *Model) checkSnapshotsWentFirst(by *Record, stream event.StreamKey) *Vio
 
 // UnerasedSnapshot returns a snapshot of a stream that is not erased although it should be, or nil.
 func (m *Model) UnerasedSnapshot(stream event.StreamKey, shouldBeErased func(*Record) bool) *Record {
+	if m.MaySpare(SnapshotsOf(stream)) {
+		return nil
+	}
 	for _, r := range m.recordsOfStream(SnapshotsOf(stream)) {
 		m.Checked("D11 snapshots")
 		if shouldBeErased(r) && !r.TrimErased.Happened() {

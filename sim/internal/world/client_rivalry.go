@@ -2,6 +2,7 @@ package world
 
 import (
 	"strconv"
+	"strings"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
@@ -126,9 +127,11 @@ func (g *Gen) AppendAndRefused(bucket int) []*Request {
 
 // AppendTo makes an append of one event to a stream.
 func (g *Gen) AppendTo(stream string, expected event.Expected) *Request {
-	ap := g.World.Model.Register(&model.Append{
-		Key: model.HomeOf(stream), Events: []event.NewEvent{{Stream: stream, Expected: expected}},
-	})
+	ev := event.NewEvent{Stream: stream, Expected: expected}
+	if strings.HasPrefix(stream, "snapshot-") {
+		ev.Metadata = []byte(model.SnapshotMetadata)
+	}
+	ap := g.World.Model.Register(&model.Append{Key: model.HomeOf(stream), Events: []event.NewEvent{ev}})
 	ap.Events[0].Name = plan.EventName(ap.N, 0)
 	return g.Attempt(ap)
 }

@@ -90,7 +90,7 @@ func (e *Enforcer) firstSnapshotToKeep(rule event.Rule, s event.StreamEnd, old d
 		through = slices.Min(ends)
 	}
 	first, err := e.log.FirstBehind(s.Partition, s.Stream, 0, s.Last+1, through)
-	if err != nil || first == 0 || !deletion.IsAdapterSnapshots(s.Stream.ID) {
+	if err != nil || first == 0 {
 		return first, err
 	}
 	if isForeign, err := e.isForeign(s, first); err != nil || isForeign {
