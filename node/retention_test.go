@@ -128,6 +128,20 @@ func TestKeep_NeedsForceToBreakAPromise(t *testing.T) {
 	c.want("", "EKEEP PREFIX customer-")
 }
 
+func TestKeep_RefusesAnAgeInSeconds(t *testing.T) {
+	c := openFiltered(t, 1)
+	const refusal, day = "INVALIDARG STRICT: MAXAGE counts milliseconds", 86400
+	for _, seconds := range []int{3600, day / 2, day, 7 * day, 30 * day, 90 * day, 100 * day, 365 * day, 3650 * day} {
+		c.want(refusal, "EKEEP PREFIX a- MAXAGE "+strconv.Itoa(seconds))
+	}
+	c.want(refusal, "EKEEP PREFIX a- MAXAGE 86400 DRYRUN")
+	for _, millis := range []int{1000, 1500, 18_000, 90_000, 900_000, 3 * 3600_000, day * 1000, 365 * day * 1000} {
+		c.want("", "EKEEP PREFIX a- MAXAGE "+strconv.Itoa(millis))
+	}
+	c.want("", "EKEEP PREFIX a- MAXAGE 86400 FORCE")
+	c.want("", "EKEEP PREFIX a- MAXAGE 86400")
+}
+
 func TestKeep_CancelsNoTimeouts(t *testing.T) {
 	c := openFiltered(t, 2)
 	c.want("", "EGROUP CREATE plain FROM 0")

@@ -35,7 +35,8 @@ func (r *Router) checkRule(env *actor.Env, f *deleting) error {
 		return nil
 	}
 	ofScope := joinRefusals(checkOverruling(d), checkPrefix(f))
-	conflict := joinRefusals(ofScope, checkDroppedLimit(d.Rule, old), checkTimeouts(d), checkJobs(d, old))
+	ofUnit := checkUnit(d.Rule)
+	conflict := joinRefusals(ofUnit, ofScope, checkDroppedLimit(d.Rule, old), checkTimeouts(d), checkJobs(d, old))
 	if d.Strict || d.Rule.Exact {
 		if ofScope != nil {
 			return conflict
@@ -44,13 +45,16 @@ func (r *Router) checkRule(env *actor.Env, f *deleting) error {
 			return f.streamsErr
 		}
 	}
-	if d.Kind == event.TryRule { // its reply names the conflicts
+	if d.Kind == event.TryRule && ofUnit == nil { // its reply names the other conflicts
 		return nil
 	}
 	if r.Format() >= segment.Format8 {
 		return cmp.Or(conflict, f.streamsErr, f.groupsErr)
 	}
-	if conflict != nil {
+	if ofUnit != nil {
+		env.Hooks.Observe(&guard.Warning{Caller: "EKEEP", Cause: "a MAXAGE looks like seconds, but counts milliseconds, " +
+			"and is refused after ECLUSTER UPGRADE: multiply it by 1000, or add FORCE"})
+	} else if conflict != nil {
 		env.Hooks.Observe(&guard.Warning{Caller: "EKEEP", Cause: refusedAfterUpgrade})
 	}
 	return nil
@@ -67,6 +71,22 @@ func joinRefusals(refusals ...error) (joined error) {
 		}
 	}
 	return joined
+}
+
+// checkUnit refuses a MAXAGE that would be whole hours or days if it counted seconds, and is no round duration in
+// milliseconds.
+func checkUnit(rule event.Rule) error {
+	const hourInSeconds, dayInSeconds = 3600, 86400
+	const second, fiveMinutes = 1000, 300_000
+	age := rule.MaxAge
+	isHours := age%hourInSeconds == 0 && age%second != 0
+	isDays := age%dayInSeconds == 0 && age%fiveMinutes != 0
+	if !isHours && !isDays {
+		return nil
+	}
+	return fmt.Errorf("%w: STRICT: MAXAGE counts milliseconds, and this one looks like seconds; %d would delete events "+
+		"after %d seconds: write %d000 for %d hours, or add FORCE", event.ErrInvalid, age, age/second, age,
+		age/hourInSeconds)
 }
 
 // checkOverruling refuses a retention policy that deletes what another one keeps, or the reverse.

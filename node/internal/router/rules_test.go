@@ -58,6 +58,7 @@ func TestCheckRule_RefusesNothingNewBeforeFormat8(t *testing.T) {
 	for cause, d := range map[string]event.Deletion{
 		"a narrower policy keeps": {Rule: event.Rule{Prefix: "l", MaxLength: 1}},
 		"drop a limit":            {Rule: event.Rule{Prefix: "log-", MaxLength: 1}, Strict: true},
+		"counts milliseconds":     {Rule: event.Rule{Prefix: "pay-", MaxAge: 86400}, Strict: true},
 		"before their timeouts":   {Rule: event.Rule{Prefix: "pay-", MaxAge: 1000}, Strict: true, MissedBy: timeouts},
 	} {
 		d.Kind, d.Rules = event.SetRule, stored
