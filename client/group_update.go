@@ -17,7 +17,8 @@ type GroupUpdate struct {
 	OnPark  OnPark // for the events that are parked afterwards
 	// After is the delay for the events that the group has not read yet. A pointer to 0 removes the delay.
 	After *time.Duration
-	// Force accepts new prefixes or a new After even if a retention policy deletes the events before they are due.
+	// Force accepts new prefixes or a new After even if a retention policy deletes the events before they are due. It
+	// also accepts a Query that drops unfinished jobs.
 	Force bool
 }
 

@@ -55,7 +55,7 @@ var EGroup = Module{
 			{Name: "force", Token: "FORCE", Type: "pure-token", Optional: true,
 				About: "CREATE, UPDATE: accept AFTER although a retention policy could delete events before the group " +
 					"delivers them. That is so if the policy's MAXAGE does not exceed the delay, and with AFTER DUE for any " +
-					"policy on the group's streams"},
+					"policy on the group's streams. With UPDATE, also accept a filter that drops unfinished jobs"},
 			{Name: "milliseconds", Token: "TIMEOUT", Type: "integer", Optional: true,
 				About: "how long a lease lasts unless EGACK or EGEXTEND renews it; 30000 by default"},
 			{Name: "tries", Token: "TRIES", Type: "integer", Optional: true,
@@ -108,9 +108,10 @@ var EGroup = Module{
 				"event that is stored after the reply. An earlier event that the group has not finished may be selected by the " +
 				"old filter or by the new one.",
 			"UPDATE with PREFIX replaces all prefixes of the filter, and needs the right to read both the old and the new " +
-				"ones. If you drop a prefix, the group may skip its unfinished events, also those that a parked event " +
-				"holds back. So first wait until STATE shows 0 for lag, pending, delayed and parked, and no due_ms. " +
-				"If the group still delivers such an event, a worker whose user may not read it gets NOPERM.",
+				"ones. After the reply, the group delivers no event of a prefix that you have dropped.",
+			"UPDATE fails with INVALIDARG if the new filter does not select all unfinished jobs, which include the delayed " +
+				"and the parked ones. It also fails if it would have to read more than 100,000 events of a bucket to find " +
+				"that out. With FORCE, or in a store that still has format 7, it makes no such check.",
 			"UPDATE with AFTER changes the delay of the events that the group has not yet read from the store, and AFTER 0 " +
 				"removes the delay. A group can't change to or from AFTER DUE.",
 			"UPDATE with ONPARK applies only to the events that are parked after the update.",

@@ -105,6 +105,67 @@ func TestGroup_UpdatePrefixes(t *testing.T) {
 	c.want("", "EGROUP CREATE all FROM 0 EVENTS Paid")
 }
 
+func TestGroup_UpdateDropsJobsOnlyWithForce(t *testing.T) {
+	const refusal = "INVALIDARG STRICT: the new filter would drop unfinished jobs"
+	park := func(c *talker) string {
+		receipt := c.take("b-1@0 Paid")[0]
+		c.want("", "EGFAIL g "+receipt+" PARK")
+		return receipt
+	}
+	for name, job := range map[string]struct {
+		group, event string
+		prepare      func(*talker)
+	}{
+		"ready":    {},
+		"leased":   {prepare: func(c *talker) { c.take("b-1@0 Paid") }},
+		"failed":   {prepare: func(c *talker) { c.want("", "EGFAIL g "+c.take("b-1@0 Paid")[0]+" DELAY 3600000") }},
+		"parked":   {prepare: func(c *talker) { park(c) }},
+		"replayed": {group: " ONPARK OVERTAKE", prepare: func(c *talker) { park(c); c.want("", "EGROUP REPLAY g") }},
+		"delayed":  {group: " AFTER 3600000"},
+		"due":      {group: " AFTER DUE", event: " DUE 9000000000000"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := openFiltered(t, 2)
+			c.want("", "EGROUP CREATE g FROM 0 PREFIX a- PREFIX b- PREFIX c- TIMEOUT 3600000"+job.group)
+			c.add("b-1 Paid" + job.event)
+			if job.prepare != nil {
+				job.prepare(c)
+			}
+			c.want(refusal, "EGROUP UPDATE g PREFIX a- PREFIX c-")
+			c.want(refusal, "EGROUP UPDATE g EVENTS Sent")
+			c.want(refusal, "EGROUP UPDATE g TAG eu")
+			c.want("", "EGROUP UPDATE g PREFIX a- PREFIX b- EVENTS Paid,Sent") // the job stays
+			c.want("", "EGROUP UPDATE g PREFIX a- FORCE")
+			c.want("", "EGROUP UPDATE g PREFIX a-")
+		})
+	}
+}
+
+func TestGroup_UpdateCountsHeldJobsAndNoFinishedOnes(t *testing.T) {
+	c := openFiltered(t, 1)
+	c.want("", "EGROUP CREATE g FROM 0 EVENTS Made,Paid,Sent")
+	c.add("a Paid")
+	c.add("b Made")
+	receipts := c.take("a@0 Paid, b@0 Made")
+	c.want("", "EGFAIL g "+receipts[0]+" PARK")
+	c.want("", "EGACK g "+receipts[1])
+	c.add("a Sent")
+	c.want("INVALIDARG STRICT: the new filter would drop", "EGROUP UPDATE g EVENTS Made,Paid")
+	c.want("", "EGROUP UPDATE g EVENTS Paid,Sent")
+}
+
+func TestGroup_DroppedPrefixBlocksNoWorker(t *testing.T) {
+	admin, users := openWithUsers(t, "worker read=a-* groups=g")
+	admin.want("", "EGROUP CREATE g PREFIX a- PREFIX b- FROM 0")
+	admin.add("b-1 Made")
+	admin.want("", "EGRELEASE g "+admin.take("b-1@0 Made")[0])
+	admin.want("", "EGROUP UPDATE g PREFIX a- FORCE")
+	users[0].take("")
+	admin.wantState("lag", 0)
+	admin.add("a-1 Made")
+	users[0].take("a-1@0 Made")
+}
+
 func TestGroup_Refilter(t *testing.T) {
 	c := openFiltered(t, 2)
 	c.want("", "EGROUP CREATE g FROM 0 EVENTS Paid")

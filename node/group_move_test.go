@@ -155,7 +155,7 @@ func TestGroup_RightsAfterNewPrefixes(t *testing.T) {
 	secret := admin.add("b-1 Made")
 	worker.want("NOPERM", "EGREAD g w BLOCK 60000")
 	admin.want("", "EGFAIL g "+admin.take("b-1@0 Made")[0]+" PARK REASON secret")
-	admin.want("", "EGROUP UPDATE g PREFIX a-")
+	admin.want("", "EGROUP UPDATE g PREFIX a- FORCE")
 	admin.wantJob(secret, "parked")
 	worker.want("NOTFOUND", "EGROUP STATE g EVENT "+secret)
 	if _, listed := dealtIn(worker.want("", "EGROUP PARKED g")); listed != "" {

@@ -96,7 +96,8 @@ func (g *Group) Update(timeout actor.Instant, tries int) {
 	g.opts.Group = &def
 }
 
-// Refilter sets the filter for the events that are offered or read again from now on. Open events stay open.
+// Refilter sets the filter for the events that are offered or read again from now on. Open events stay open,
+// but Deal gives up those of a prefix that the filter lacks.
 func (g *Group) Refilter(f event.Filter, revision uint64) {
 	def := *g.opts.Group
 	def.Filter = f

@@ -28,6 +28,10 @@ func (g *Group) Deal(d Demand, now actor.Instant) (dealt []event.Dealt, alone bo
 	r := reply{Demand: d}
 	for !r.alone && g.ready.Len() > 0 {
 		s := g.ready[0].stream
+		if !g.hasPrefix(s.key.ID) {
+			g.giveUp(s)
+			continue
+		}
 		for _, e := range s.events {
 			if e.notBefore != 0 || e.mustPark || !r.add(e, g.needsOwnReply(e)) {
 				break
@@ -61,6 +65,16 @@ func (g *Group) Deal(d Demand, now actor.Instant) (dealt []event.Dealt, alone bo
 		}
 	}
 	return dealt, r.alone
+}
+
+// giveUp finishes the events of a ready stream whose prefix the filter has lost. A consumer may lack the right to read
+// them, and would then get no later event either.
+func (g *Group) giveUp(s *stream) {
+	for _, e := range s.events {
+		g.finish(e)
+	}
+	s.events = nil
+	g.schedule(s)
 }
 
 // A reply collects the events of one Deal. Its Bytes are those that are left.

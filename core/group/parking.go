@@ -101,6 +101,9 @@ func (g *Group) Parked() (count uint64, numbers Span, recorded uint64) {
 	return p.count(), Span{p.replayTo, p.end()}, p.recorded
 }
 
+// Listed returns a span with the numbers of all events that are parked, or wait for their replay.
+func (g *Group) Listed() Span { return Span{g.parking.replayed, g.parking.end()} }
+
 // NthParked returns the number of the parked event that has n parked events before it. If there is no such event, the
 // result is the end of all numbers.
 func (g *Group) NthParked(n uint64) uint64 {

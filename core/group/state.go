@@ -55,6 +55,26 @@ func (g *Group) Through() event.Place {
 	return through
 }
 
+// BeforeUnfinished returns a place before all events that the group may still deliver. parked has the places of the
+// Listed events, or at least of the first one. The events that these hold come after them.
+func (g *Group) BeforeUnfinished(parked []event.Place) event.Place {
+	if g.opts.AfterDue || len(g.holding.releasing) > 0 { // the group does not know where those events are
+		return event.Place{}
+	}
+	places := []event.Place{g.Through()}
+	for _, place := range parked {
+		places = append(places, placeBefore(place))
+	}
+	for _, s := range g.all {
+		for _, e := range s.events {
+			if e.replayed {
+				places = append(places, placeBefore(e.place))
+			}
+		}
+	}
+	return slices.MinFunc(places, event.Place.Compare)
+}
+
 // placeBefore returns a place that is before p, but not before any earlier event. The zero place is returned as it is.
 func placeBefore(p event.Place) event.Place {
 	const frameAlignment = 8

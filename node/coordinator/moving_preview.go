@@ -1,6 +1,10 @@
 package coordinator
 
 import (
+	"cmp"
+	"math"
+	"slices"
+
 	"sierradb/core/event"
 	"sierradb/core/group"
 	"sierradb/node/feed"
@@ -13,6 +17,9 @@ const previewEventsMax = 100_000
 
 // previewMove answers an OpPreview. The group goes on meanwhile, so the counts are exact only if it is paused or idle.
 func (t *table) previewMove(k *await.Task, req *Request) error {
+	if req.Target.Filter != nil {
+		return t.previewFilter(k, req)
+	}
 	target := group.Boundary{Place: req.Target.Place, Due: event.DueKey{Time: req.Target.DueStart}}
 	preview := new(event.MovePreview)
 	preview.Parked, _, _ = t.group.Parked()
@@ -47,6 +54,38 @@ func (t *table) previewMove(k *await.Task, req *Request) error {
 			preview.Repeated += countIf(!isBefore)
 		default:
 			preview.Skipped += countIf(isBefore && givesUp)
+		}
+	})
+	req.Answer.Preview = preview
+	return err
+}
+
+// previewFilter counts the unfinished jobs that a new filter does not select. Parked events count as unfinished.
+func (t *table) previewFilter(k *await.Task, req *Request) error {
+	from := t.group.BeforeUnfinished(nil) // a job that is parked meanwhile may be missing from the records
+	numbers := make(map[event.Ref][]uint64)
+	var parked []event.Ref
+	err := t.visitRecords(k, t.group, t.group.Listed, func(number uint64, record *group.Parked) {
+		numbers[record.Ref] = append(numbers[record.Ref], number)
+		parked = append(parked, record.Ref)
+	})
+	if err != nil {
+		return err
+	}
+	slices.SortFunc(parked, func(a, b event.Ref) int {
+		return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Sequence, b.Sequence))
+	})
+	firsts := slices.CompactFunc(parked, func(a, b event.Ref) bool { return a.Partition == b.Partition })
+	var places []event.Place
+	if err := t.recall(k, firsts, func(_ int, ev group.Event) { places = append(places, ev.Place) }); err != nil {
+		return err
+	}
+	from = slices.MinFunc([]event.Place{from, t.group.BeforeUnfinished(places)}, event.Place.Compare)
+	preview := new(event.MovePreview)
+	preview.More, err = t.visitLog(k, req, from, event.Place{Segment: math.MaxUint64}, func(ev group.Event) {
+		if ev.Fate == event.Kept && t.def.Filter.Wants(ev.Event) && !req.Target.Filter.Wants(ev.Event) {
+			state := t.group.JobState(ev, numbers[event.Ref{Partition: ev.Partition, Sequence: ev.Sequence}])
+			preview.Skipped += countIf(state == event.JobParked || !state.IsFinished())
 		}
 	})
 	req.Answer.Preview = preview

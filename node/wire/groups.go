@@ -39,7 +39,7 @@ const (
 	// These need format 8, so all nodes know them.
 	OpRefresh // read the group's settings from the catalog again
 	OpTime    // the latest time that it may be; it names no group
-	OpPreview // what a move to Target would do
+	OpPreview // what a move to Target would do, or its filter
 	OpJob     // what the group has done with the event of the only receipt
 )
 
@@ -59,11 +59,12 @@ type GroupAsk struct {
 	Target       *MoveTarget // OpPreview
 }
 
-// MoveTarget is a move of a group, as far as it concerns one bucket.
+// MoveTarget is a move of a group, as far as it concerns one bucket, or else a new filter of the group.
 type MoveTarget struct {
 	Place          event.Place
 	DueStart       int64
 	Again, Discard bool
+	Filter         *event.Filter // if set, the answer counts as Skipped the unfinished jobs that it does not select
 }
 
 func (m *GroupAsk) layout(c *codec.Coder) {
@@ -84,7 +85,11 @@ func (m *GroupAsk) layout(c *codec.Coder) {
 		target := codec.Alloc(c, &m.Target)
 		place(c, &target.Place)
 		codec.Numbers(c, &target.DueStart)
-		c.Bits(&target.Again, &target.Discard)
+		hasFilter := target.Filter != nil
+		c.Bits(&target.Again, &target.Discard, &hasFilter)
+		if hasFilter {
+			filter(c, codec.Alloc(c, &target.Filter))
+		}
 	}
 	if m.Op == OpJob && len(m.Receipts) != 1 {
 		c.Bad = true

@@ -35,6 +35,7 @@ export type Group = Filter & {
  * the group's streams. If the group selects by tag, names alone fail with INVALIDARG: pass a query that repeats the
  * tags. `prefix`, or the prefixes of a query that has some, replace all prefixes; an empty one selects all streams.
  * A change that drops names or prefixes is refused, unless it has `strict: false`.
+ * If it drops unfinished jobs, it also needs `force`.
  * `after` applies to the events that the group has not read yet, and `{ seconds: 0 }` removes the delay.
  */
 export type GroupChanges = Omit<Group, 'from' | 'after'> & { after?: Duration };

@@ -1,6 +1,10 @@
 package guard
 
-import "sierradb/core/event"
+import (
+	"slices"
+
+	"sierradb/core/event"
+)
 
 // CheckNewFilter checks a filter whose items are to replace those of a group. If it has only names, its author has
 // probably forgotten the group's tags, and the group would get events that are not meant for it. Tags that are empty
@@ -35,4 +39,38 @@ func WithPrefixes(f event.Filter, update *event.Filter) event.Filter {
 		f.OtherPrefixes = update.OtherPrefixes
 	}
 	return f
+}
+
+// Covers says whether a filter selects every event that another one selects.
+func Covers(f, other *event.Filter) bool {
+	for i := range other.PrefixCount() {
+		if !f.HasPrefixOf(other.PrefixAt(i)) {
+			return false
+		}
+	}
+	for i := range other.ItemCount() {
+		if !coversItem(f, other.ItemAt(i)) {
+			return false
+		}
+	}
+	return true
+}
+
+func coversItem(f *event.Filter, item event.FilterItem) bool {
+	lacks := func(tag string) bool { return !slices.Contains(item.Tags, tag) }
+	var names []string
+	for i := range f.ItemCount() {
+		switch own := f.ItemAt(i); {
+		case slices.ContainsFunc(own.Tags, lacks):
+		case own.Names == nil:
+			return true
+		default:
+			names = append(names, own.Names...)
+		}
+	}
+	slices.Sort(names)
+	return item.Names != nil && !slices.ContainsFunc(item.Names, func(name string) bool {
+		_, found := slices.BinarySearch(names, name)
+		return !found
+	})
 }

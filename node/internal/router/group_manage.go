@@ -119,6 +119,9 @@ func (r *Router) updateGroup(k *await.Task, c *groupCall) error {
 	if err := r.checkUpdate(k, c); err != nil {
 		return err
 	}
+	if err := r.checkDroppedJobs(k, c); err != nil {
+		return err
+	}
 	update := c.req.Group
 	update.ID = c.def.ID
 	catalog := &coordinator.Catalog{Update: &update, Refilter: c.req.Refilter, SetsAfter: c.req.SetsAfter}
@@ -157,6 +160,33 @@ func (r *Router) checkUpdate(k *await.Task, c *groupCall) error {
 		return err
 	}
 	return r.checkDelay(k, c, &updated)
+}
+
+// checkDroppedJobs refuses a new filter that does not select all unfinished jobs. Before format 8, an update can only
+// change names and tags, which 0.11.0 accepts.
+func (r *Router) checkDroppedJobs(k *await.Task, c *groupCall) error {
+	old, f := &c.def.Filter, c.def.Filter
+	if c.req.Refilter {
+		f = c.req.Group.Filter
+		f.Prefix, f.OtherPrefixes = old.Prefix, old.OtherPrefixes
+	}
+	f = guard.WithPrefixes(f, &c.req.Group.Filter)
+	if c.req.Force || r.Format() < event.Format8 || guard.Covers(&f, old) {
+		return nil
+	}
+	ask := wire.GroupAsk{Op: wire.OpPreview, Group: c.def.ID, Target: &wire.MoveTarget{Filter: f.Clone()}}
+	c.req.Preview = event.MovePreview{}
+	switch err := r.takeAnswers(k, c, r.askAll(k, coordinator.AskRequest, ask)); {
+	case err != nil:
+		return err
+	case c.req.Preview.Skipped > 0:
+		return guard.Invalidf("STRICT: the new filter would drop unfinished jobs; group %q has at least %d, which may be "+
+			"delayed or parked: let it finish them first, or add FORCE to give them up", c.def.Name, c.req.Preview.Skipped)
+	case c.req.Preview.More:
+		return guard.Invalidf("STRICT: the new filter may drop unfinished jobs; group %q has too many events to check: "+
+			"let it work off its lag and its parked events first, or add FORCE to give such jobs up", c.def.Name)
+	}
+	return nil
 }
 
 // editGroup changes the request's group in the catalog. It returns the new settings, and puts them into the answer.

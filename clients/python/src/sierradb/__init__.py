@@ -772,7 +772,8 @@ class SierraDB:
         and tags of its filter, and select all events that are stored after the call has returned. `Query()` selects
         every event of the group's streams. If the group selects by tag, names alone fail with INVALIDARG: pass a query
         that repeats the tags. `prefix`, or the prefixes of a query that has some, replace all prefixes, and an empty
-        one selects all streams. A change that drops names or prefixes is refused, unless `strict` is False.
+        one selects all streams. A change that drops names or prefixes is refused, unless `strict` is False. If it
+        drops unfinished jobs, it also needs `force`.
 
         `after` applies to the events that the group has not read yet, and `timedelta(0)` removes the delay."""
         self._result(

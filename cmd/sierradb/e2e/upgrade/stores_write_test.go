@@ -40,7 +40,7 @@ func TestStores_Write(t *testing.T) {
 	w.deleteAndDeal()
 	w.keepStream("user-4", 3)
 	c := e2e.Dial(t, w.s.Addr)
-	c.Must(t, strings.Fields("EGROUP CREATE audit FROM 0 PREFIX order- PREFIX user- TAG seat:1")...)
+	c.Must(t, strings.Fields("EGROUP CREATE audit FROM 0 PREFIX order- PREFIX user- TAG seat:2")...)
 	c.Must(t, strings.Fields("EGROUP UPDATE audit TAG seat:2 OR EVENTS Step0")...)
 	c.Must(t, strings.Fields("EGROUP CREATE timeouts FROM 0 TAG seat:3 AFTER 60000")...)
 	position, _ := c.Must(t, "ETRIM", "order-{1}", "MAXLEN", "1", "ERASE").Get("position")

@@ -116,7 +116,7 @@ public final class Group {
 
     /**
      * Returns a view of this group that accepts a delay or due times even if a retention policy deletes its events
-     * before they are due.
+     * before they are due. It also accepts a new filter that drops unfinished jobs.
      */
     public Group force() {
         return new Group(pool, starter, name, true, onPark, strictness);
