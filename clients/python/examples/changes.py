@@ -18,7 +18,6 @@ from sierradb import (
     Query,
     QueryItem,
     SierraDB,
-    SierraError,
     Typed,
     ignore,
     on,
@@ -131,11 +130,7 @@ def price_of(db: SierraDB, stream: str) -> int:
 
 def replace_event(db: SierraDB, wrong: Event, right: New) -> None:
     db.once(wrong.id).commit([right])
-    try:
-        db.erase(wrong.id)
-    except SierraError as error:
-        if error.code != "NOTFOUND":  # for a trimmed event, erase works but answers NOTFOUND
-            raise
+    db.erase(wrong.id)
 
 
 # A rule across streams with a common key in braces
