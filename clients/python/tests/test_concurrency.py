@@ -305,6 +305,26 @@ def test_a_cancellation_reaches_all_handlers_and_leaves_no_task(server: Server, 
     assert (state.lag, state.pending, state.parked, caplog.text) == (5, 0, 0, "")
 
 
+@pytest.mark.parametrize("concurrency", [1, 3])
+def test_a_canceled_future_fails_only_the_job_that_awaits_it(server: Server, concurrency: int) -> None:
+    db, address = filled(server, list("abc"), tries=1)
+
+    async def handle(job: Job) -> None:
+        if job.stream == "{jobs}a":
+            shared = asyncio.get_running_loop().create_future()
+            shared.cancel()
+            await shared
+
+    async def work() -> None:
+        async with sierradb.asyncio.SierraDB(address) as worker:
+            await worker.work("g", handle, concurrency=concurrency, until_end=True)
+
+    asyncio.run(work())
+    (parked,) = db.parked("g")
+    assert parked.stream == "{jobs}a" and "was canceled" in str(parked.reason)
+    assert db.group_state("g").lag == 0
+
+
 def test_a_worker_that_ends_during_a_renewal_logs_nothing(caplog: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sierradb._worker, "RENEW_EVERY", 0.01)
     renewals: list[bytes] = []

@@ -99,6 +99,24 @@ def test_slow_handlers_leave_no_transaction_idle(db: SierraDB, database: Path, s
     assert sent_after == [2, 2, 3]
 
 
+def test_a_canceled_future_fails_only_the_batch_that_awaits_it(address: str, database: Path, stream: str) -> None:
+    async def main() -> None:
+        shared = asyncio.get_running_loop().create_future()
+        shared.cancel()
+        lookups = [shared]
+
+        async def handle(sql: Any, e: Any) -> None:
+            if lookups:
+                await lookups.pop()
+            sql.queue("INSERT INTO moves VALUES (?)", [e.data.cents])
+
+        async with sierradb.asyncio.SierraDB(address) as db:
+            await db.read_model("m", partial(aiosqlite.connect, database), **cases(stream, handle)).catch_up()
+
+    asyncio.run(main())
+    assert values_in(database) == [1, 2, 3]
+
+
 def test_queued_does_not_go_with_batched() -> None:
     with pytest.raises(TypeError, match="does not go with queued"):
         batched(cases("a", print), print, print)
