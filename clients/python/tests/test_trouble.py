@@ -2,14 +2,17 @@
 
 import asyncio
 import json
+import shutil
 import signal
 import socket
 import ssl
+import subprocess
 import threading
 import time
 import uuid
 from collections.abc import Callable
 from datetime import UTC, date, datetime
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -456,3 +459,33 @@ def test_values(server: Server) -> None:
     assert [e.payload for e in events] == [e.raw_metadata for e in events[:-1]] + [b"12"] == [*stored, b"12"]
     assert [e.data for e in events] == [e.metadata for e in events[:-1]] + [12] == [*stored[:-2], 12, {"ü": 2**70}, 12]
     assert events[-1].metadata == b"x"
+
+
+@pytest.mark.skipif(not shutil.which("openssl"), reason="needs openssl")
+def test_asyncio_does_not_wait_for_a_silent_node_to_end_tls(tmp_path: Path) -> None:
+    both = tmp_path / "node.pem"  # the key and the certificate
+    request = "req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -subj /CN=node -addext"
+    command = ["openssl", *request.split(), "subjectAltName=IP:127.0.0.1", "-keyout", "-"]
+    both.write_bytes(subprocess.run(command, check=True, capture_output=True).stdout)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(both)
+    kept_open: list[socket.socket] = []
+
+    class Node(Mock):
+        def serve(self, client: socket.socket) -> None:
+            kept_open.append(client.dup())
+            super().serve(context.wrap_socket(client, server_side=True))
+
+    async def main() -> None:
+        addresses = ",".join(Node(partial(answer, version)).address for version in (0, 1))
+        async with sierradb.asyncio.SierraDB(addresses, tls=True, tls_ca=both) as db:
+            assert await db.version("a") == 0
+            db._commands.node += 1  # as if another call had failed over
+            assert await db.version("a") == 1
+
+    def answer(version: int, words: list[bytes]) -> bytes:
+        return b":%d\r\n" % version if words[0] == b"ESVER" else greeting(words)
+
+    asyncio.run(main())
+    for connection in kept_open:
+        connection.close()

@@ -149,6 +149,12 @@ class _Async(redis.asyncio.Connection):
         self._writer.transport.set_write_buffer_limits(PIECE)
         _limit_unsent(self._writer.get_extra_info("socket"))
 
+    async def disconnect(self, *arguments: Any, **options: Any) -> None:
+        """redis-py would wait for the node to confirm the end of TLS, and fail with a timeout if the node is silent."""
+        if self._writer and not self._writer.is_closing():
+            self._writer.transport.abort()
+        await super().disconnect(*arguments, **options)
+
     def begin_reading(self) -> None:
         """Allows a command before the login. redis-py itself does this only in its handshake."""
         self._parser.on_connect(self)
