@@ -199,3 +199,22 @@ def test_a_comment_hides_no_later_statement(db: SierraDB, database: Path, stream
     moves = cases(stream, lambda sql, e: sql.queue("INSERT INTO moves VALUES (?) -- one row", [e.data.cents]))
     db.read_model("m", engine.connect, **moves).catch_up()
     assert values_in(database) == [1, 2, 3]
+
+
+def test_a_session_and_its_queue_see_each_others_changes(db: SierraDB, database: Path, stream: str) -> None:
+    sqlalchemy, orm = pytest.importorskip("sqlalchemy"), pytest.importorskip("sqlalchemy.orm")
+    columns = sqlalchemy.Column("rowid", sqlalchemy.Integer, primary_key=True), sqlalchemy.Column("value")
+    row_type = type("Row", (), {})
+    orm.registry().map_imperatively(row_type, sqlalchemy.Table("moves", sqlalchemy.MetaData(), *columns))
+    kept = []  # as the cycles of relationships keep an object in its Session
+
+    def handle(sql: Any, e: Any) -> None:
+        session = sql.connection()
+        kept.append(session.get(row_type, 1) or row_type())
+        kept[-1].value = (kept[-1].value or 0) + e.data.cents
+        session.add(kept[-1])
+        sql.queue("UPDATE moves SET value = 10 * value")
+
+    connect = orm.sessionmaker(sqlalchemy.create_engine(f"sqlite:///{database}"))
+    db.read_model("m", connect, **cases(stream, handle)).catch_up()
+    assert values_in(database) == [1230]

@@ -344,6 +344,10 @@ class _SQLAlchemySession(_SQLAlchemy):
     async def flush(self) -> None:
         await result_of(self.connection.flush())
 
+    async def send(self, runs: list[Run]) -> None:
+        await super().send(runs)
+        self.connection.expire_all()  # or even a new query would give an object with the values from before
+
     async def close(self) -> None:
         """The rollback has returned the connection, and `close` would detach the objects of a request's Session."""
 
