@@ -58,6 +58,28 @@ def test_a_displaced_append_may_have_been_stored() -> None:
         steps.throw(redis.ResponseError("DISKFULL no room"))
 
 
+def test_each_append_of_a_lost_batch_may_have_been_stored() -> None:
+    """The node closes the connection once it has got the whole batch, and refuses each repeat."""
+    seen: set[bytes] = set()
+
+    def answer(words: list[bytes]) -> bytes:
+        if words[0] != b"EAPPEND":
+            return greeting(words)
+        if words[1] == b"alone" or words[1] in seen:
+            return b"-DISKFULL no room\r\n"
+        seen.add(words[1])
+        if words[1] == b"last":
+            raise OSError
+        return b""
+
+    async def main() -> list[Any]:
+        async with sierradb.asyncio.SierraDB(Mock(answer).address) as db:
+            appends = (db.append(stream, "Counted") for stream in ("alone", "first", "second", "last"))
+            return list(await asyncio.gather(*appends, return_exceptions=True))
+
+    assert [type(error) for error in asyncio.run(main())] == [SierraError, *[sierradb.Unknown] * 3]
+
+
 class FaultyNodes:
     """Two nodes with one store, which answer each command with the number of its stream. The plan of a number says what
     goes wrong with it. "lose" closes the connection in the first try, and "poison" does so in each one."""

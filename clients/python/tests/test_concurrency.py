@@ -8,6 +8,7 @@ import sys
 import threading
 from collections import Counter, defaultdict
 from collections.abc import Callable
+from datetime import timedelta
 from typing import Any
 
 import pytest
@@ -15,7 +16,7 @@ import pytest
 import sierradb.asyncio
 from awaited import Awaited
 from servers import Mock, Server, greeting, wait_for
-from sierradb import START, Job, New, SierraDB, SierraError
+from sierradb import START, Job, Later, New, SierraDB, SierraError
 from sierradb._schedule import Dealt, Held, Schedule
 
 both = pytest.mark.parametrize("client", [SierraDB, Awaited])
@@ -348,6 +349,41 @@ def test_a_worker_that_ends_during_a_renewal_logs_nothing(caplog: Any, monkeypat
     worker.work("g", handle)
     gc.collect()
     assert (asyncio.all_tasks(worker.loop), caplog.text) == (set(), "")
+
+
+def test_a_job_that_arrives_after_a_handler_has_paused_the_group_goes_back() -> None:
+    """The second read begins before the pause, and gets its reply after it."""
+    texts = b"event_id partition_key transaction_id event_name metadata payload".split()
+    numbers = b"stream_version timestamp partition_id partition_sequence tries".split()
+    event = b"".join([*(b"+%b\r\n+a\r\n" % key for key in texts), *(b"+%b\r\n:1\r\n" % key for key in numbers)])
+    unread, handled = [b"second", b"first"], []
+    is_reading, has_released = threading.Event(), threading.Event()
+
+    def answer(words: list[bytes]) -> bytes:
+        if words[0] == b"EGREAD" and unread:
+            name = unread.pop()
+            if not unread:
+                is_reading.set()
+                assert has_released.wait(30)
+            return b"%%1\r\n+events\r\n*1\r\n%%13\r\n%b+stream_id\r\n+%b\r\n+receipt\r\n+%b\r\n" % (event, name, name)
+        if words[0] == b"EGREAD":
+            return b"%1\r\n+events\r\n*0\r\n"
+        if words[0] == b"EGEXTEND":
+            return b"%2\r\n+timeout_ms\r\n:3600000\r\n+receipts\r\n*2\r\n+first\r\n+second\r\n"
+        if words[0] == b"EGRELEASE":
+            has_released.set()
+            if b"second" in words:
+                db.close()
+        return greeting(words, b"0.12.0")
+
+    def handle(job: Job) -> None:
+        handled.append(job.stream)
+        assert is_reading.wait(30)
+        raise Later(timedelta(hours=1), group=True)
+
+    db = SierraDB(Mock(answer).address)
+    db.work("g", handle, concurrency=2)
+    assert handled == ["first"]
 
 
 CRASHES = """
