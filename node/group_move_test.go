@@ -88,6 +88,31 @@ func TestGroup_MoveWithDueTimes(t *testing.T) {
 	c.want("INVALIDARG", "EGROUP UPDATE g AFTER 5")
 }
 
+// TestGroup_DryRunGoesByDueTimes has a job that was stored before the target, unless the append is slow.
+func TestGroup_DryRunGoesByDueTimes(t *testing.T) {
+	c := openFiltered(t, 1)
+	c.want("", "EGROUP CREATE g FROM 0 AFTER DUE")
+	due := fmt.Sprint(time.Now().UnixMilli() + 200)
+	c.add("a Made DUE " + due)
+	c.want("", "EGACK g", c.take("a@0 Made")...)
+	c.wantPreview("FROM TIME "+due, "1 repeated, 0 skipped")
+}
+
+// TestGroup_RepeatedMoveKeepsTheKeys: a job that was handled since the first move must not get the key of the run.
+func TestGroup_RepeatedMoveKeepsTheKeys(t *testing.T) {
+	c := openFiltered(t, 1)
+	c.want("", "EGROUP CREATE g FROM 0")
+	before := c.add("a Made")
+	c.want("", "EGACK g", c.take("a@0 Made")...)
+	c.want("", "EGROUP MOVE g FROM 0 AGAIN fix")
+	since := c.add("a Paid")
+	c.want("", "EGACK g", c.take("a@0 Made, a@1 Paid")...)
+	c.want("", "EGROUP MOVE g FROM 0 AGAIN fix")
+	c.take("a@0 Made, a@1 Paid")
+	c.wantJob(before, "leased fix")
+	c.wantJob(since, "leased")
+}
+
 // TestGroup_ReplayedJobKeepsItsRun has a job that is in the run only by its due time, unless the append is slow.
 func TestGroup_ReplayedJobKeepsItsRun(t *testing.T) {
 	c := openFiltered(t, 1)

@@ -11,6 +11,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/status"
 	basejob "sierradb/internal/base/job"
+	"sierradb/node/feed"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
 )
@@ -169,6 +170,20 @@ func TestDue_ReportsLagWhileTheTimeIsInDoubt(t *testing.T) {
 	r.gateway.editTime = nil
 	r.pass(tickEvery)
 	r.deal(job)
+}
+
+// The index has the second job, and so has the part of the log that the group has not read.
+func TestDue_UnreadJobIsLagOnce(t *testing.T) {
+	r := newDueRig(t)
+	r.appendDue("t1", "e", r.env.Wall+1000)
+	r.gateway.editTime = func(t *replica.Time) { t.Doubt = status.ClocksDisagree }
+	r.pass(tickEvery)
+	r.hold(func(m actor.Tell) bool { return m.Ev.Kind == feed.FetchReply })
+	r.appendDue("t2", "e", r.env.Wall+1000)
+	r.pass(2 * actor.Second)
+	if s := r.state(); s.Lag != 2 {
+		t.Errorf("the state is %+v", s)
+	}
 }
 
 // The node that has created the group had a clock that was an hour ahead.
