@@ -6,6 +6,7 @@ import { setImmediate } from 'node:timers/promises';
 import { eventType, Forgotten, ignore, IGNORE, json, on, postgres, projection, queued, SierraDB } from 'sierradb';
 import { sqlite, type Queue, type ReadModel } from 'sierradb';
 import { Connection } from '../src/connection.js';
+import { PgSender } from '../src/pg-sender.js';
 import { migrated, Server, warningsOf } from './server.js';
 
 const onForgotten = IGNORE;
@@ -68,6 +69,17 @@ for (const pipeline of [undefined, false, true]) {
     assert.throws(() => kept!.queue('late'), /has ended/);
   });
 }
+
+test('a pipeline fails with the error of its first failed statement', async () => {
+  const client = Object.assign(new EventEmitter(), { query: () => assert.fail(), pipeline: false, connection: {}, release() {} });
+  const sender = new PgSender(client, (statement) => {
+    const { text } = statement as { text: string };
+    return text === 'correct' ? Promise.resolve() : Promise.reject(new Error(text));
+  });
+  for (const text of ['correct', 'wrong', 'aborted']) sender.add({ text }, []);
+  await assert.rejects(sender.send(), /wrong/);
+  assert.equal(client.pipeline, false);
+});
 
 test('a query on a kept connection runs after the statements that were queued before it', async (t) => {
   warningsOf(t);
