@@ -90,6 +90,19 @@ class PipelinesTest {
     }
 
     @Test
+    void anInterruptedCallIsSentOnlyIfItsCallerIsToldSo() throws Exception {
+        Attempt waiting = new Attempt(new Command("PING"), false, Call.TIMEOUT_MAX_MILLIS);
+        interrupt(waiting::await, false);
+        assertFalse(waiting.mayBeSent());
+        assertFalse(waiting.claim());
+
+        Attempt claimed = new Attempt(new Command("PING"), false, Call.TIMEOUT_MAX_MILLIS);
+        assertTrue(claimed.claim());
+        interrupt(claimed::await, false);
+        assertTrue(claimed.mayBeSent());
+    }
+
+    @Test
     void theLateReplyToACallThatHasTimedOutGoesToNoOther() throws IOException {
         CountDownLatch proceed = new CountDownLatch(1);
         try (Listener node = FakeNode.start(words -> {
