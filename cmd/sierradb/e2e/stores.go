@@ -33,6 +33,19 @@ type StoreContents struct {
 	Positions map[string][]uuid.UUID // further positions, each with the sorted ids of the events after it
 	Lost      string                 // a position behind events that a restore has lost
 	Jobs      []uuid.UUID            // the sorted ids of the events that the group has yet to deliver
+
+	// Only samples of format 8 have these.
+	Expiring  []string            // the prefixes of the policies under which snapshots expire
+	Snapshots string              // a stream whose only snapshot was erased, so that it refuses the next one
+	Steered   []SteeredGroup      // the groups of the streams job-*
+	Resumed   map[string][]string // what each of them delivers after a RESUME and a REPLAY
+}
+
+// A SteeredGroup is paused, was moved, holds streams, or waits for due times.
+type SteeredGroup struct {
+	Group  client.Group
+	Held   uint64
+	States []string // of all events of its streams
 }
 
 type GroupContents struct {

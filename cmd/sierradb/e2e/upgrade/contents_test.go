@@ -6,6 +6,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -23,6 +24,7 @@ func readStore(t *testing.T, db *client.Client, sample e2e.StoreContents) (c e2e
 	got := e2e.StoreContents{
 		Streams: e2e.Collect(t, db.Streams(ctx, "")), First: map[string]uint64{},
 		Position: sample.Position, Positions: maps.Clone(sample.Positions), Lost: sample.Lost, Jobs: sample.Jobs,
+		Expiring: expiringPrefixes(t, db), Snapshots: sample.Snapshots, Resumed: sample.Resumed,
 	}
 	byStream := map[string][]client.Event{}
 	for p := range client.PartitionID(storedPartitions) {
@@ -64,7 +66,9 @@ func readStore(t *testing.T, db *client.Client, sample e2e.StoreContents) (c e2e
 			t.Fatal(err)
 		}
 		for _, g := range groups {
-			if len(g.Query.Items) > 0 {
+			if strings.HasPrefix(g.Name, steeredPrefix) {
+				got.Steered = append(got.Steered, readSteered(t, db, g))
+			} else if len(g.Query.Items) > 0 {
 				g.OnPark = "" // it changes with the upgrade of the store
 				got.Filtered = append(got.Filtered, g)
 			}
@@ -86,6 +90,23 @@ func readStore(t *testing.T, db *client.Client, sample e2e.StoreContents) (c e2e
 		t.Fatal(err)
 	}
 	return c
+}
+
+// expiringPrefixes returns the prefixes of the policies under which snapshots expire.
+func expiringPrefixes(t *testing.T, db *client.Client) (prefixes []string) {
+	t.Helper()
+	policies, err := db.Do(t.Context(), "EKEEP", "LIST")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, p := range policies.Elems {
+		field, _ := p.Get("expires_snapshots")
+		if expires, _ := field.Bool(); expires {
+			prefix, _ := p.Get("prefix")
+			prefixes = append(prefixes, prefix.Text())
+		}
+	}
+	return prefixes
 }
 
 func hasCommitTimes(c e2e.StoreContents) bool {

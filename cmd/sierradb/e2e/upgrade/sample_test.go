@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -20,7 +21,10 @@ const (
 )
 
 // sampleNames has the zip files of testdata/stores.
-var sampleNames = []string{
+var sampleNames = append([]string{"format8"}, samplesOfLastRelease...)
+
+// samplesOfLastRelease has those that the last release can open, too.
+var samplesOfLastRelease = []string{
 	"format1", "format2", "format3", "format4", "format5", "format6", "format7", "cluster-format1", "cluster-format6",
 	"archive-0.8.0", "archive-0.11.0", "split", "restored",
 }
@@ -29,6 +33,7 @@ var sampleNames = []string{
 type sample struct {
 	dirs     []string // one, or those of three nodes
 	settings []string
+	format   string // which it has after its first start, as "format 7"
 	want     e2e.StoreContents
 	cluster  *e2e.Cluster
 	nodes    []*e2e.Server
@@ -38,6 +43,10 @@ func unpack(t *testing.T, name string) *sample {
 	t.Helper()
 	dir, want := e2e.UnpackStore(t, name)
 	s := &sample{dirs: []string{dir}, settings: storeSettings(), want: want, cluster: e2e.NewCluster(t)}
+	s.format = "format 7"
+	if name == "format8" {
+		s.format = "format 8"
+	}
 	if strings.HasPrefix(name, "cluster-") {
 		s.dirs = []string{beside(dir, "node0"), beside(dir, "node1"), beside(dir, "node2")}
 	}
@@ -92,22 +101,22 @@ func (s *sample) verify(t *testing.T, p program) {
 	}
 }
 
-// awaitUpgrade waits until each node has format 7, and has rebuilt its index files.
+// awaitUpgrade waits until each node has the sample's format, and has rebuilt its index files.
 func (s *sample) awaitUpgrade(t *testing.T) {
 	t.Helper()
 	for _, n := range s.nodes {
-		e2e.Eventually(t, "the store has format 7 and a new index", func() bool {
+		e2e.Eventually(t, "the store has "+s.format+" and a new index", func() bool {
 			status := n.ECluster(t, "")
-			return strings.Contains(status, "store format 7") && !strings.Contains(status, "left to rebuild")
+			return strings.Contains(status, "store "+s.format) && !strings.Contains(status, "left to rebuild")
 		})
 	}
 }
 
-// wantNewFiles wants the stopped nodes to have format 7 on disk, in which each index file has a terms file.
+// wantNewFiles wants the stopped nodes to have that format on disk, in which each index file has a terms file.
 func (s *sample) wantNewFiles(t *testing.T) {
 	t.Helper()
 	for _, dir := range s.dirs {
-		e2e.WantTool(t, 0, "format 7", "dump", filepath.Join(dir, "store.state"))
+		e2e.WantTool(t, 0, s.format, "dump", filepath.Join(dir, "store.state"))
 		names, _ := filepath.Glob(filepath.Join(dir, "buckets", "*", "*[0-9].idx"))
 		for _, name := range names {
 			if _, err := os.Stat(strings.TrimSuffix(name, ".idx") + ".terms.idx"); err != nil {
@@ -138,7 +147,7 @@ func (s *sample) wantContents(t *testing.T, when string) {
 	}
 }
 
-// wantJobs lets the group, if there is one, go on where it was.
+// wantJobs lets the groups, if there are any, go on where they were.
 func (s *sample) wantJobs(t *testing.T) {
 	t.Helper()
 	if s.want.Group == nil {
@@ -148,12 +157,21 @@ func (s *sample) wantJobs(t *testing.T) {
 	if uint64(len(jobs)) != s.want.Group.Lag || s.want.Jobs != nil && !slices.Equal(jobs, s.want.Jobs) {
 		t.Errorf("the group delivers %d events, want %d:\n%v\nwant\n%v", len(jobs), s.want.Group.Lag, jobs, s.want.Jobs)
 	}
+	if resumed := resumeSteered(t, s.nodes[0], s.want.Steered); !maps.EqualFunc(resumed, s.want.Resumed, slices.Equal) {
+		t.Errorf("the groups deliver\n%q\nwant\n%q", resumed, s.want.Resumed)
+	}
 }
 
 // wantAppends appends to each stream at its version.
 func (s *sample) wantAppends(t *testing.T) {
 	t.Helper()
 	db := e2e.Connect(t, s.nodes[len(s.nodes)-1])
+	if s.want.Snapshots != "" {
+		reply, err := e2e.Dial(t, s.nodes[0].Addr).Do("EAPPEND", s.want.Snapshots, "Snapshot", "EXPECTED_VERSION", "0")
+		if !strings.HasPrefix(reply.Text(), "WRONGVER") {
+			t.Errorf("the first snapshot after an erasure is answered %v, %v", reply, err)
+		}
+	}
 	for _, stream := range s.want.Streams {
 		_, err := db.Append(t.Context(), client.NewEvent{
 			Stream: stream.ID, PartitionKey: stream.PartitionKey, Name: "Later", Tags: []string{"seat:9"},

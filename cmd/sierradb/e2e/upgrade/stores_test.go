@@ -28,7 +28,8 @@ func TestStores(t *testing.T) {
 	})
 	for _, c := range []struct{ name, from string }{
 		{"format1", "data"}, {"format5", "backup"}, {"format6", "backup"}, {"format6", "archive"},
-		{"format7", "backup"}, {"format7", "archive"}, {"archive-0.8.0", "archive"}, {"archive-0.11.0", "archive"},
+		{"format7", "backup"}, {"format7", "archive"}, {"format8", "backup"}, {"format8", "archive"},
+		{"archive-0.8.0", "archive"}, {"archive-0.11.0", "archive"},
 	} {
 		t.Run(c.name+" from its "+c.from, func(t *testing.T) {
 			t.Parallel()
@@ -64,7 +65,7 @@ func wantWhole(t *testing.T, s *sample) {
 // the lease, if there is one, and continue that archive.
 func TestStores_ArchiveGoesOn(t *testing.T) {
 	t.Parallel()
-	for _, name := range []string{"format6", "format7", "archive-0.8.0", "archive-0.11.0"} {
+	for _, name := range []string{"format6", "format7", "format8", "archive-0.8.0", "archive-0.11.0"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := unpack(t, name)

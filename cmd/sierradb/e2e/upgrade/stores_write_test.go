@@ -46,6 +46,8 @@ func TestStores_Write(t *testing.T) {
 	position, _ := c.Must(t, "ETRIM", "order-{1}", "MAXLEN", "1", "ERASE").Get("position")
 	e2e.AwaitDeleted(t, c, position.Text(), "NOW", "ERASED")
 	c.Must(t, "ETRIM", "order-{2}", "MAXLEN", "1", "ERASE")
+	w.eraseSnapshot()
+	w.steerGroups()
 	w.restart() // stores the progress of the groups, which the next run ships
 	awaitShipped(t, w.s)
 	w.s.Stop(t)
@@ -61,7 +63,7 @@ type storeWriter struct {
 	*testing.T
 	s        *e2e.Server
 	db       *client.Client
-	sample   e2e.StoreContents // only its positions and whether it has a group
+	sample   e2e.StoreContents // only its positions, its erased snapshots and whether it has a group
 	appended int
 }
 
@@ -194,6 +196,16 @@ func (w *storeWriter) purge(stream string) {
 	})
 }
 
+// eraseSnapshot erases an event that a snapshot covers.
+func (w *storeWriter) eraseSnapshot() {
+	w.sample.Snapshots = "snapshot-{cart-1}"
+	c := e2e.Dial(w.T, w.s.Addr)
+	c.Must(w.T, "EAPPEND", "cart-1", "Opened")
+	c.Must(w.T, "EAPPEND", "cart-1", "Filled")
+	c.Must(w.T, "EAPPEND", w.sample.Snapshots, "Snapshot", "PAYLOAD", "the state")
+	c.Must(w.T, "ETRIM", "cart-1", "MINVERSION", "1", "ERASE")
+}
+
 // pack writes the directory to a new zip file, with what the release reads of a copy of it.
 func (w *storeWriter) pack(name string) {
 	root := filepath.Dir(w.s.Dir)
@@ -201,6 +213,7 @@ func (w *storeWriter) pack(name string) {
 	w.use(e2e.Start(w.T, copyOfData(w.T, w.s.Dir), nodeSettings(w.T)...))
 	contents := readStore(w.T, w.db, w.sample)
 	contents.Jobs = takeJobs(w.T, w.s, storedGroup)
+	contents.Resumed = resumeSteered(w.T, w.s, contents.Steered)
 	w.ok(nil, os.WriteFile(filepath.Join(root, "contents.json"), asJSON(w.T, contents), 0o600))
 	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644) // a sample never changes
 	w.ok(nil, err)

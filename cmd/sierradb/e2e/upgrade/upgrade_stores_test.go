@@ -15,7 +15,7 @@ import (
 func TestUpgrade_StoresGoBack(t *testing.T) {
 	last := buildLastRelease(t)
 	t.Parallel()
-	for _, name := range sampleNames {
+	for _, name := range samplesOfLastRelease {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := unpack(t, name)
