@@ -14,12 +14,15 @@ export type Declaration = {
 };
 
 /** What is used of a schema of zod 4. */
-type Schema = { _zod: { def: Definition; innerType?: unknown; optin?: string } };
+type Schema = { _zod: { def: Definition; innerType?: unknown } };
 type Definition = {
   type: string;
+  check?: string;
   shape?: object;
   catchall?: Schema;
   in?: Schema;
+  innerType?: Schema;
+  checks?: Schema[];
   options?: Schema[];
   discriminator?: string;
   defaultValue?: unknown;
@@ -27,6 +30,7 @@ type Definition = {
 
 const schemasMax = 1000; // a lazy schema may make new ones for ever
 const objectTypes = ['object', 'record', 'any', 'unknown', 'custom', 'transform'];
+const gapTypes = ['optional', 'nullable', 'null', 'undefined', 'default', 'prefault'];
 const symmetricTypes = [
   'object', 'array', 'tuple', 'record', 'union', 'optional', 'nullable', 'nonoptional', 'default', 'string', 'number',
   'boolean', 'null', 'literal', 'enum', 'any', 'unknown', 'never',
@@ -49,7 +53,7 @@ function examine(codec: Codec<unknown>): Declaration {
   if (all.length === 0 || all.length >= schemasMax) return customCode;
   const inputs = all.flatMap((one) => (one.in ? definitionsIn(one.in) : [])); // of transforms and codecs
   const isCustom = inputs.some(({ type }) => objectTypes.includes(type));
-  const fillsGaps = inputs.some(({ type }) => ['optional', 'nullable', 'null', 'undefined'].includes(type));
+  const fillsGaps = inputs.some(isGap) || all.some((one) => isGap(one) && convertsGap(one));
   const generates = (one: Definition) =>
     one.type === 'catch' || ('defaultValue' in one && variationOf(one.defaultValue, () => one.defaultValue));
   return {
@@ -58,6 +62,14 @@ function examine(codec: Codec<unknown>): Declaration {
     hasUnion: all.some(triesObjects),
     isSymmetric: all.every(({ type }) => symmetricTypes.includes(type)),
   };
+}
+
+const isGap = ({ type }: Definition): boolean => gapTypes.includes(type);
+
+/** Whether the value for a missing field passes through code. A prefault is the input of its inner schema. */
+function convertsGap({ type, innerType, checks = [] }: Definition): boolean {
+  const parts = type === 'prefault' && innerType ? [...checks, innerType] : checks;
+  return parts.flatMap(definitionsIn).some((one) => one.in !== undefined || one.check === 'overwrite');
 }
 
 const triesObjects = ({ options = [], discriminator }: Definition): boolean =>

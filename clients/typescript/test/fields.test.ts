@@ -148,6 +148,11 @@ test('a default that differs between reads makes the events unreadable that lack
     [z.number().default(Date.now), Date.now()],
     [z.string().prefault(() => new Date().toISOString()), 'a'],
     [z.string().nullish().transform((id) => id ?? randomUUID()), 'a'],
+    [z.string().default('').transform((id) => id || randomUUID()), 'a'],
+    [z.string().prefault('').transform((id) => id || randomUUID()), 'a'],
+    [z.string().transform((id) => id || randomUUID()).prefault(''), 'a'],
+    [z.string().default('').overwrite((id) => id || randomUUID()), 'a'],
+    [z.string().overwrite((id) => id || randomUUID()).prefault(''), 'a'],
   ];
   for (const [extra, value] of generated) {
     const codec = z.object({ lines: z.array(z.object({ extra })) });
