@@ -11,11 +11,16 @@ export type Declaration = {
   hasUnion: boolean;
   /** It converts no value, so it encodes a value to what it decodes from the same value. */
   isSymmetric: boolean;
+  /** Those whose result can't depend on the value that they replace. */
+  catches: Catch[];
 };
+
+/** The definition of a `catch` of zod. */
+export type Catch = { catchValue: (context?: { input?: unknown }) => unknown };
 
 /** What is used of a schema of zod 4. */
 type Schema = { _zod: { def: Definition; innerType?: unknown } };
-type Definition = {
+type Definition = Partial<Catch> & {
   type: string;
   check?: string;
   shape?: object;
@@ -36,7 +41,9 @@ const symmetricTypes = [
   'boolean', 'null', 'literal', 'enum', 'any', 'unknown', 'never',
 ];
 
-export const customCode: Declaration = { isCustom: true, mayVary: true, hasUnion: false, isSymmetric: false };
+export const customCode: Declaration = {
+  isCustom: true, mayVary: true, hasUnion: false, isSymmetric: false, catches: [],
+};
 
 const isSchema = (value: unknown): value is Schema => (value as Partial<Schema> | undefined)?._zod?.def !== undefined;
 const known = new WeakMap<object, Declaration>();
@@ -48,7 +55,7 @@ export function declarationOf(codec: Codec<unknown>): Declaration {
 }
 
 function examine(codec: Codec<unknown>): Declaration {
-  if (codec === checkedJson) return { isCustom: false, mayVary: false, hasUnion: false, isSymmetric: true };
+  if (codec === checkedJson) return { ...customCode, isCustom: false, mayVary: false, isSymmetric: true };
   const all = isSchema(codec) ? definitionsIn(codec) : [];
   if (all.length === 0 || all.length >= schemasMax) return customCode;
   const inputs = all.flatMap((one) => (one.in ? definitionsIn(one.in) : [])); // of transforms and codecs
@@ -61,6 +68,7 @@ function examine(codec: Codec<unknown>): Declaration {
     mayVary: isCustom || fillsGaps || all.some(generates),
     hasUnion: all.some(triesObjects),
     isSymmetric: all.every(({ type }) => symmetricTypes.includes(type)),
+    catches: all.filter((one): one is Definition & Catch => one.catchValue?.length === 0),
   };
 }
 

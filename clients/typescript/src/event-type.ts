@@ -53,6 +53,9 @@ type Uninferred<T> = [T][T extends unknown ? 0 : never];
  * object, as `...old` does, its result must depend on the field. The client may call it several times, so it must have
  * no effects.
  *
+ * An event is unreadable if a `catch` of the schema would replace a stored value, unless the field is `unread` or
+ * skippable. The client can't see a `catch` that takes an argument, or one in a schema that only your own code calls.
+ *
  * The client's checks miss these losses: a default that changes slowly, like today's date, or only when the program
  * starts; a field that your own code looks up, and then discards; and a part that a value's own `equals` does not
  * compare. A test that freezes the clock also hides a default such as `Date.now`. The client also can't tell whether

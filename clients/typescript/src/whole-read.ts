@@ -1,4 +1,5 @@
 /** Decodes stored JSON, and fails unless the result has all of it, and nothing that differs between reads. */
+import { caughtField } from './catches.js';
 import { Changed, jsonOf, roundTrip, type Codec } from './codec.js';
 import { customCode, declarationOf } from './declaration.js';
 import type { Excuse } from './difference.js';
@@ -48,7 +49,13 @@ export function readWhole<T>(
     throw new NotWhole(`gets a new value in the field ${nameOf(place.at(-1) ?? 'data')} at each read, so loads and ` +
       'rebuilds would differ: give it a constant default, or derive it from the stored fields');
   }
-  const key = unreadField({ json, data, declaration, decode, encoded: () => jsonOf(codec, data, 'data') }, maySkip);
+  const reading = { json, data, declaration, decode, encoded: () => jsonOf(codec, data, 'data') };
+  const caught = caughtField(declarationOf(codec).catches, reading, maySkip);
+  if (caught !== undefined) {
+    throw new NotWhole(`has a value in the field ${nameOf(caught)} that a catch of its schema would replace: let the ` +
+      "schema accept the value, or add the field to the type's option unread");
+  }
+  const key = unreadField(reading, maySkip);
   if (key !== undefined) throw notRead(key);
   return result;
 }

@@ -167,6 +167,39 @@ test('a default that differs between reads makes the events unreadable that lack
   assert.equal(faultOf(z.object({ id: z.string() }), {}, { schema: 2, upcasters }), 'new value in the field id');
 });
 
+test('a catch replaces no stored value, unless the field is unread or skippable', () => {
+  const plan = z.enum(['basic', 'other']).catch('other');
+  const replaced: [z.ZodType, unknown][] = [
+    [plan, 'secret'],
+    [plan.transform((name) => name.length), 'secret'],
+    [z.array(plan), ['basic', 'secret']],
+    [z.int().optional().catch(undefined), 'secret'],
+    [z.coerce.number().catch(() => 0), 'secret'],
+    [z.object({ cents: z.int() }).catch({ cents: 0 }), { cents: 'secret' }],
+    [z.array(z.object({ cents: z.int() })).catch([]), [{ cents: 1 }, { cents: 1.5 }]],
+  ];
+  for (const [extra, value] of replaced) {
+    const plain = z.object({ lines: z.array(z.object({ extra })) });
+    const data = { lines: [{ extra: value }] };
+    for (const codec of [plain, plain.transform(({ lines }) => ({ all: lines }))] as Codec<unknown>[]) {
+      assert.match(faultOf(codec, data), /has a value in the field extra that a catch of its schema would replace/);
+      assert.doesNotMatch(faultOf(codec, data), /secret/);
+      assert.equal(faultOf(codec, data, { unread: ['extra'] }), '');
+      assert.equal(faultOf(codec, data, {}, { $skippable: ['extra'] }), '');
+    }
+  }
+  assert.equal(plan.parse('secret'), 'other');
+});
+
+test('a catch may fill a gap, keep the value, or belong to another option of a union', () => {
+  const plan = z.enum(['basic', 'other']).catch('other');
+  const codec = z.object({ plan, at: z.coerce.date() });
+  for (const value of ['basic', 'other', null, undefined]) assert.equal(faultOf(codec, { plan: value, at: 5 }), '');
+  assert.equal(faultOf(z.object({ plan: z.string().catch(({ input }) => String(input)) }), { plan: 5 }), '');
+  const union = z.union([z.object({ plan, v: z.literal(1) }), z.object({ plan: z.int(), at: z.coerce.date() })]);
+  assert.equal(faultOf(union, { plan: 7, at: 5 }), '');
+});
+
 test('a derived time is no default, even if it is the present millisecond', (t) => {
   const now = Date.UTC(2026, 2, 31, 21, 30);
   t.mock.method(Date, 'now', () => now);

@@ -1,0 +1,43 @@
+/** Finds a stored value that a `catch` of zod has replaced. */
+import type { Catch } from './declaration.js';
+import { differenceOf } from './difference.js';
+import type { Reading } from './unread-fields.js';
+import { copyOf, hasParts } from './values.js';
+
+/** The name of the first such field that may not stay unread. */
+export function caughtField(
+  catches: Catch[], { json, data, decode }: Reading, maySkip: (key: string) => boolean,
+): string | undefined {
+  if (catches.length === 0 || differenceOf(json, data) === undefined) return undefined;
+  const copy = copyOf(json);
+  const caught = caughtIn(catches, () => decode(copy));
+  const find = (key: string, stored: unknown, kept: unknown): string | undefined => {
+    if (stored === null || maySkip(key)) return undefined;
+    // An option of a union that does not fit has still run its catch.
+    if (caught.has(stored)) return differenceOf(stored, kept) === undefined ? undefined : key;
+    for (const [name, part] of hasParts(stored) ? Object.entries(stored) : []) {
+      const found = find(Array.isArray(stored) ? key : name, part, hasParts(kept) ? kept[name] : undefined);
+      if (found !== undefined) return found;
+    }
+    return undefined;
+  };
+  return caught.size === 0 ? undefined : find('data', copy, data);
+}
+
+/** The values that the catches get during a read. zod tells them only to the function of a catch. */
+function caughtIn(catches: Catch[], read: () => unknown): Set<unknown> {
+  const caught = new Set<unknown>();
+  const originals = catches.map((one) => [one, one.catchValue] as const);
+  try {
+    for (const [one, fallback] of originals) {
+      one.catchValue = (context) => {
+        caught.add(context?.input);
+        return fallback(context);
+      };
+    }
+    read();
+  } finally {
+    for (const [one, fallback] of originals) one.catchValue = fallback;
+  }
+  return caught;
+}
