@@ -97,7 +97,10 @@ public final class Codecs {
             return reader.readValue(json);
         } catch (JacksonException e) {
             String field = e.getPath().stream().map(Codecs::stepOf).collect(Collectors.joining());
-            throw new Codec.MisfitException("data" + field + " is missing, null or of another type", e);
+            String fault = e instanceof ExactFloats.RoundedException
+                    ? " has more digits than a float can hold, so declare a double"
+                    : " is missing, null or of another type";
+            throw new Codec.MisfitException("data" + field + fault, e);
         }
     }
 

@@ -21,10 +21,11 @@ import tools.jackson.databind.deser.bean.BeanDeserializerBase;
 import tools.jackson.databind.deser.std.DelegatingDeserializer;
 import tools.jackson.databind.module.SimpleModule;
 import tools.jackson.databind.node.ObjectNode;
+import tools.jackson.databind.type.ArrayType;
 
 /**
- * Refuses what Jackson has no setting for: a number for a time, a byte above 127, which would become negative, and a
- * missing field of a class with setters.
+ * Refuses what Jackson has no setting for: a number for a time, a byte above 127, which would become negative, a
+ * number that a float would round, and a missing field of a class with setters.
  */
 final class StrictDeserializer extends DelegatingDeserializer {
     private static final Pattern NUMBER = Pattern.compile("-?[.\\d]+([eE][-+]?\\d+)?");
@@ -42,7 +43,13 @@ final class StrictDeserializer extends DelegatingDeserializer {
             public ValueDeserializer<?> modifyDeserializer(DeserializationConfig config, BeanDescription.Supplier type,
                     ValueDeserializer<?> usual) {
                 boolean isChecked = isTime(type.getBeanClass()) || isByte(type.getBeanClass()) || hasSetters(usual);
-                return isChecked ? new StrictDeserializer(usual, false) : usual;
+                return isChecked || hasFloats(type.getBeanClass()) ? new StrictDeserializer(usual, false) : usual;
+            }
+
+            @Override
+            public ValueDeserializer<?> modifyArrayDeserializer(DeserializationConfig config, ArrayType type,
+                    BeanDescription.Supplier description, ValueDeserializer<?> usual) {
+                return hasFloats(type.getRawClass()) ? new StrictDeserializer(usual, false) : usual;
             }
         });
     }
@@ -54,6 +61,10 @@ final class StrictDeserializer extends DelegatingDeserializer {
 
     private static boolean isByte(Class<?> type) {
         return type == byte.class || type == Byte.class;
+    }
+
+    private static boolean hasFloats(Class<?> type) {
+        return type == float.class || type == Float.class || type == float[].class;
     }
 
     private static boolean hasSetters(ValueDeserializer<?> usual) {
@@ -81,6 +92,9 @@ final class StrictDeserializer extends DelegatingDeserializer {
 
     @Override
     public Object deserialize(JsonParser parser, DeserializationContext context) {
+        if (hasFloats(handledType())) {
+            return super.deserialize(new ExactFloats(parser), context);
+        }
         if (isByte(handledType())) {
             return parser.isExpectedNumberIntToken() && parser.getIntValue() > Byte.MAX_VALUE
                     ? context.reportInputMismatch(this, "a byte ends at 127") : super.deserialize(parser, context);

@@ -1,0 +1,54 @@
+package sierradb.client;
+
+import static org.junit.jupiter.api.Assertions.assertArrayEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+import static sierradb.client.jackson.Codecs.codecOf;
+
+import com.fasterxml.jackson.annotation.JsonProperty;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import org.junit.jupiter.api.Test;
+
+/** A float gives the stored number back, or its event is unreadable. */
+class ExactFloatsTest {
+    record Rates(Optional<Float> boxed, float plain, float[] all) {
+    }
+
+    static final class Gauge {
+        @JsonProperty
+        private float plain;
+    }
+
+    @Test
+    void aNumberIsNotRoundedToAFloat() {
+        Map<String, Class<?>> forms = Map.of("{'boxed':#,'plain':1,'all':[]}", Rates.class, "{'plain':#,'all':[]}",
+                Rates.class, "{'plain':1,'all':[1,#]}", Rates.class, "{'plain':#}", Gauge.class);
+        forms.forEach((form, kind) -> {
+            EventType<?> type = EventType.of("Paid", codecOf(kind));
+            for (String number : List.of("16777217", "1234567.89", "-0.123456789", "1e-50", "1e50")) {
+                assertUnreadable(type, form.replace("#", number), "has more digits than a float");
+            }
+            // Other writers print a float with fewer or more digits.
+            for (String number : List.of("0.1", "19.990000", "-16777216", "0.100000001", "0.10000000149011612", "1e10",
+                    "1e-45", "1.2621775e-29", "0.00000000", "'NaN'")) {
+                assertTrue(kind.isInstance(type.read(stored(form.replace("#", number)))));
+            }
+        });
+        Codec<float[]> codec = codecOf(float[].class);
+        for (int bits = 1; bits < 0x7f800000; bits += (1 << 20) - 1) {
+            float[] own = {Float.intBitsToFloat(bits), Float.intBitsToFloat(bits >> 23 << 23)};
+            assertArrayEquals(own, codec.decode(codec.encode(own)));
+        }
+    }
+
+    private static void assertUnreadable(EventType<?> type, String json, String part) {
+        String text = Warnings.traceOf(assertThrows(UnreadableException.class, () -> type.read(stored(json))));
+        assertTrue(text.contains(part) && !text.contains("secret"), text);
+    }
+
+    private static Event stored(String json) {
+        return Event.given(NewEvent.of("s", "Paid", json.replace('\'', '"'))).get(0);
+    }
+}
