@@ -86,10 +86,12 @@ public final class Codec<T> {
 
     private final Conversion<T, String> toJson;
     private final ReportingDecoder<T> fromJson;
+    private final boolean isReporting;
 
-    private Codec(Conversion<T, String> toJson, ReportingDecoder<T> fromJson) {
+    private Codec(Conversion<T, String> toJson, ReportingDecoder<T> fromJson, boolean isReporting) {
         this.toJson = Objects.requireNonNull(toJson, "toJson");
         this.fromJson = Objects.requireNonNull(fromJson, "fromJson");
+        this.isReporting = isReporting;
     }
 
     /**
@@ -103,7 +105,7 @@ public final class Codec<T> {
         return new Codec<>(toJson, (json, report) -> {
             report.needsComparison = true;
             return fromJson.apply(json);
-        });
+        }, false);
     }
 
     /**
@@ -112,12 +114,16 @@ public final class Codec<T> {
      * @param <T> the type of the values
      */
     public static <T> Codec<T> reporting(Conversion<T, String> toJson, ReportingDecoder<T> fromJson) {
-        return new Codec<>(toJson, fromJson);
+        return new Codec<>(toJson, fromJson, true);
     }
 
     /** Returns this codec for events, whose unknown fields are for the client to judge. */
     Codec<T> forEvents() {
-        return new Codec<>(toJson, RefusedFields.hiddenFrom(fromJson));
+        return new Codec<>(toJson, RefusedFields.hiddenFrom(fromJson), isReporting);
+    }
+
+    boolean isReporting() {
+        return isReporting;
     }
 
     String encode(T value) {

@@ -207,6 +207,13 @@ public final class EventType<T> {
                     + "as it is: correct the codec, or give the field a type that JSON can hold. If that is meant, add "
                     + "the field to the type's option unstored");
         }
+        // A reporting codec writes only declared fields, so the usual types need no further pass over their text.
+        Optional<String> repeated = codec.isReporting() ? Optional.empty() : RepeatedNames.in(written, unstored);
+        if (repeated.isPresent()) {
+            throw new Codec.MisfitException("a new " + name + " has two values with the name "
+                    + StoredFields.nameOf(repeated.get()) + " in its JSON, of which other readers keep only one: "
+                    + "give one of them another name. If that is meant, add the name to the type's option unstored");
+        }
         return payload;
     }
 

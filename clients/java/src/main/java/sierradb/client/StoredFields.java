@@ -137,8 +137,12 @@ final class StoredFields<T> {
         return counts && !isAnotherResult(without) && !isAnotherResult(replaced) && isAnotherResult(moved);
     }
 
+    static String nameOf(String field) {
+        return NAME.matcher(field).matches() ? field : "?";
+    }
+
     private static LossException notRead(String field, String how) {
-        return new LossException("has the field " + (NAME.matcher(field).matches() ? field : "?") + ", which its type "
+        return new LossException("has the field " + nameOf(field) + ", which its type "
                 + how + ": read the field, or add it to the type's option unread. A writer marks a new field that "
                 + "changes no result as skippable");
     }

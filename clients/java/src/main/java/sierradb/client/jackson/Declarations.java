@@ -30,6 +30,7 @@ import tools.jackson.databind.annotation.JsonNaming;
 /**
  * Decides from its declaration whether Jackson reports each field that it passes over in a type. It does not if a
  * deserializer of the program takes part, or if an annotation or a getter without a setter makes it ignore a field.
+ * A field with the name under which Jackson stores the subtype also needs the client's further checks.
  */
 final class Declarations {
     private static final Set<Class<?>> HARMLESS = Set.of(JsonAlias.class, JsonInclude.class, JsonNaming.class,
@@ -59,7 +60,21 @@ final class Declarations {
             return true;
         }
         return partsOf(kind).flatMap(part -> Stream.of(part.getAnnotations())).allMatch(Declarations::isHarmless)
-                && (kind.isEnum() || hasPlainFields(kind)) && relativesOf(kind).allMatch(this::isPlain);
+                && (kind.isEnum() || hasPlainFields(kind)) && subtypeKeysOf(kind).noneMatch(key -> hasField(kind, key))
+                && relativesOf(kind).allMatch(this::isPlain);
+    }
+
+    private static Stream<String> subtypeKeysOf(Class<?> type) {
+        Stream<Class<?>> parents = Stream.concat(Stream.of(type.getInterfaces()),
+                Stream.ofNullable(type.getSuperclass()));
+        return Stream.concat(Stream.ofNullable(type.getAnnotation(JsonTypeInfo.class)).map(JsonTypeInfo::property),
+                parents.flatMap(Declarations::subtypeKeysOf)).filter(key -> !key.isEmpty());
+    }
+
+    private static boolean hasField(Class<?> type, String key) {
+        return partsOf(type).anyMatch(part -> part instanceof Field field && field.getName().equals(key)
+                || part.isAnnotationPresent(JsonProperty.class)
+                        && part.getAnnotation(JsonProperty.class).value().equals(key));
     }
 
     private boolean hasPlainFields(Class<?> type) {
