@@ -222,7 +222,6 @@ class RunCheckpoint:
         await session.execute(_AS_USUAL if is_postgres else "SAVEPOINT sierradb")
         try:
             await work(session)
-            await session.flush()
         except Exception as e:
             now = identity
             with suppress(Exception):

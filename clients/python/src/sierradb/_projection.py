@@ -152,16 +152,16 @@ class Work:
             )
         connection = _Watched(session.connection) if self._awaits else session.connection
         if not self._is_queued:
-            await self._call_handlers(connection, connection)
+            await self._call_handlers(session, connection, connection)
             return
         queue = StatementQueue(session, connection, self._awaits, self._idle_timeout)
         try:
-            await self._call_handlers(queue, connection)
+            await self._call_handlers(session, queue, connection)
         finally:
             queue._has_ended = True
         await queue._send()
 
-    async def _call_handlers(self, context: Any, connection: Any) -> None:
+    async def _call_handlers(self, session: Session, context: Any, connection: Any) -> None:
         for handler, arguments in self._calls:
             for argument in arguments:
                 self.event = argument[0] if type(argument) is list else argument
@@ -174,6 +174,7 @@ class Work:
                     raise without_data(TypeError(text))
                 if result is not None:
                     refuse_unfinished("a handler", result)
+                await session.flush()  # or what the next handler sees would depend on where the batch begins
                 if self._is_queued and context._is_due():
                     await context._send()
 
