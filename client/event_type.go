@@ -83,6 +83,9 @@ func (t EventType[T]) New(stream string, data T) NewEvent {
 		e.Tags = slices.Clone(t.Tags(data))
 	}
 	if e.err == nil {
+		e.err = t.checkSkippable(codec)
+	}
+	if e.err == nil {
 		e.Payload, e.err = t.encode(codec, data)
 	}
 	t.Tags = nil // reflect.DeepEqual, with which tests compare events, takes no two functions for equal
@@ -196,6 +199,17 @@ type typeOfEvent interface {
 	skippable() []string
 	// hasSameData reports whether a stored event has the data of a new one, perhaps in the form of another release.
 	hasSameData(stored, made Event) bool
+}
+
+// checkSkippable refuses the name of a struct field in place of its stored name. Otherwise only the readers of an older
+// release would notice it, in events that are already stored.
+func (t *EventType[T]) checkSkippable(codec jsondata.Codec[T]) error {
+	for _, field := range t.Skippable {
+		if stored := codec.StoredName(field); !slices.Contains(t.Skippable, stored) {
+			return invalidArg("the event type %s stores the field %s as %q: list that name in Skippable", t.Name, field, stored)
+		}
+	}
+	return nil
 }
 
 func (t *EventType[T]) skippable() []string {

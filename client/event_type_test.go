@@ -44,6 +44,7 @@ func TestEventType_NewRefusesDataThatWouldChange(t *testing.T) {
 	f(newOf(embedsTime{Cents: 1}), "only the embedded field Time")
 	f(newOf(ambiguous{first{1}, second{2}}), "data.first.ID does not come back")
 	f(client.EventType[payment]{Name: "N", Skippable: []string{"*"}}.New("s", payment{}), "name each field")
+	f(client.EventType[[]payment]{Name: "N", Skippable: []string{"Cents"}}.New("s", nil), `Cents as "cents"`)
 	f(newOf(math.NaN()), "NaN")
 	f(newOf[*payment](nil), "look for nil")
 	f(newOf(json.RawMessage("null")), "look for nil")

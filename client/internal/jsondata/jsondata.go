@@ -21,6 +21,15 @@ func For[T any]() (Codec[T], error) {
 	return Codec[T]{s}, err
 }
 
+// StoredName returns the name in JSON of a struct field at any depth. It returns its argument if the type has no such
+// field, or also stores one under that name.
+func (c Codec[T]) StoredName(field string) string {
+	if name, ok := c.shape.renamed[field]; ok {
+		return name
+	}
+	return field
+}
+
 // A MissingError names a required part of the data that is missing or null. It quotes nothing but the type's own names.
 type MissingError struct{ Path string }
 

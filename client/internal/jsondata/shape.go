@@ -30,10 +30,13 @@ type shape struct {
 	isLossless bool // see lossProof
 	hasTimes   bool
 	isAllPlain bool // each of its structs is plain
+
+	renamed map[string]string // of the whole type, too: see [Codec.StoredName]
 }
 
 type field struct {
 	name       string
+	goName     string
 	shape      *shape
 	isOptional bool
 }
@@ -55,6 +58,7 @@ func shapeFor(t reflect.Type) (*shape, error) {
 		result.shape.isLossless = lossProof{}.isLossless(t)
 		result.shape.hasTimes = parts[timeType] != nil
 		result.shape.isAllPlain = parts.areAllPlain()
+		result.shape.renamed = parts.renamed()
 		known, _ = shapes.LoadOrStore(t, &result)
 	}
 	result := known.(*shapeResult)
@@ -71,6 +75,23 @@ func (b shapeBuilder) areAllPlain() bool {
 		}
 	}
 	return true
+}
+
+func (b shapeBuilder) renamed() map[string]string {
+	var fields []field
+	for _, s := range b {
+		if s.custom == nil {
+			fields = append(fields, s.fields...)
+		}
+	}
+	renamed := make(map[string]string)
+	for _, f := range fields {
+		renamed[f.goName] = max(renamed[f.goName], f.name) // the same in each run if several structs have the field
+	}
+	for _, f := range fields {
+		delete(renamed, f.name)
+	}
+	return renamed
 }
 
 func (b shapeBuilder) shapeOf(t reflect.Type) (s *shape, err error) {
@@ -196,7 +217,7 @@ func (b shapeBuilder) fieldsOf(t reflect.Type) (fields []field, _ error) {
 					return nil, err
 				}
 				isOmitted := slices.Contains(options[1:], "omitempty") || slices.Contains(options[1:], "omitzero")
-				fields = append(fields, field{name, s, isOmitted || s.isOptional || queue[i].isOptional})
+				fields = append(fields, field{name, f.Name, s, isOmitted || s.isOptional || queue[i].isOptional})
 			}
 		}
 	}

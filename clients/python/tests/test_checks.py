@@ -258,6 +258,22 @@ def test_code_that_refuses_unknown_fields_passes_over_skippable_ones(declare):
         declare(unread="*").read(stored(data | {"lines": [{"note": "new"}]}))
 
 
+@dataclass
+class Gift:
+    gift_note: str = ""
+
+
+class Parcel(BaseModel, alias_generator=to_camel):
+    gifts: list[Gift] = []
+
+
+@pytest.mark.parametrize(("data", "options"), [(Gift(), {"camel_case": True}), (Parcel(), {})])
+def test_skippable_refuses_a_name_that_is_not_the_stored_one(data, options):
+    with pytest.raises(TypeError, match='gift_note as "giftNote": list that name in skippable'):
+        EventType("Sent", type(data), skippable=["gift_note"], **options).new("s", data)
+    assert EventType("Sent", type(data), skippable=["giftNote"], **options).new("s", data).skippable == ("giftNote",)
+
+
 def test_a_field_that_the_code_looks_up_is_not_withheld_from_it():
     upcasters = {1: lambda old: Item(**old, count=old.get("pieces", 1))}
     with pytest.raises(Unreadable, match="correct the upcaster"):

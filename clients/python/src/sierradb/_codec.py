@@ -65,6 +65,7 @@ class Form:
     unstored: frozenset[str] = frozenset()
     is_state: bool = False  # an offset with seconds then becomes UTC, because a trimmed stream needs its snapshots
     has_code: bool = False  # a codec sets it if the program's own code may change a value on its way
+    names: tuple[tuple[str, str], ...] = ()  # a codec adds the name of each field, and the key that stores it
 
 
 def codec_of(kind: Any, form: Form, outer: tuple[type, ...] = ()) -> Codec[Any]:
@@ -203,6 +204,7 @@ def _record(kind: type, form: Form, outer: tuple[type, ...]) -> Codec[Any]:
     keys = {name: _camel_case(name) if form.camel_case else name for name in parts}
     if len(set(keys.values())) < len(keys):
         raise TypeError(f"two fields of {kind.__name__} have the same name in camel case: rename one")
+    form.names += tuple(keys.items())
     has_code = _has_code(kind)
     form.has_code |= has_code
     may_generate = has_code or any(field.default_factory not in (MISSING, *EMPTY_DEFAULTS) for field in fields(kind))

@@ -99,6 +99,8 @@ class EventType(Generic[Data]):
         form = Form(camel_case, not in_utc, self._unread, self._unstored)
         self._codec: Codec[Data] = codec_for(data, form)
         self._has_code = form.has_code
+        self._names = form.names
+        self._is_skippable_checked = not self._skippable
         self._times: Times = "instant" if in_utc else "offset"
         self._model = Declaration(data, self._codec) if is_model(data) else None
         self._is_declared = self._model is None and not isinstance(data, Codec)  # so its codec finds unknown fields
@@ -130,6 +132,8 @@ class EventType(Generic[Data]):
         """An event to append, with `tags` after those of the type. It has copies of the data and the metadata. It
         raises TypeError for data that `read` would refuse or change. The attribute `codec_error` of that error may
         quote the data."""
+        if not self._is_skippable_checked:  # not earlier, since a model may name a later class
+            self._check_skippable()
         value, failure = None, None
         try:
             value = self._model.write(data) if self._model else None
@@ -218,6 +222,15 @@ class EventType(Generic[Data]):
                 check.read_again()
             check.compare(stored, encoded)
         return result
+
+    def _check_skippable(self) -> None:
+        """Only the readers of an older release would notice a wrong name, in events that are already stored."""
+        names = self._model.names() if self._model else self._names
+        stored = {key for _, key in names}
+        for name, key in names:
+            if name in self._skippable and name not in stored and key not in self._skippable:
+                raise TypeError(f'{self.name} stores the field {name} as "{key}": list that name in skippable')
+        self._is_skippable_checked = True
 
     def _may_skip(self, e: Event, key: str) -> bool:
         return key in self._unread or "*" in self._unread or key in _skippable_of(e)

@@ -142,12 +142,19 @@ class Declaration:
     @cached_property
     def aliases(self) -> Aliases:
         aliases: Aliases = {}
-        for node in self._schema_nodes():
-            if node["type"] in ("model-fields", "typed-dict", "dataclass-args"):
-                names = dict(_names(node))
-                if any(read != written for read, written in names.items()):
-                    aliases.setdefault(frozenset(names.values()), {}).update(names)
+        for record in self._records():
+            names = dict(_names(record))
+            if any(read != written for read, written in names.items()):
+                aliases.setdefault(frozenset(names.values()), {}).update(names)
         return aliases
+
+    def names(self) -> list[tuple[str, str]]:
+        """Each name of a field, at any depth, and the key that stores the field."""
+        return [pair for record in self._records() for pair in _names(record)]
+
+    def _records(self) -> Iterator[dict[str, Any]]:
+        kinds = "model-fields", "typed-dict", "dataclass-args"
+        return (node for node in self._schema_nodes() if node["type"] in kinds)
 
     def _schema_nodes(self) -> Iterator[dict[str, Any]]:
         """A model that pydantic has not built yet has a mapping in place of its schema. To copy that builds it."""
