@@ -16,7 +16,8 @@ import (
 
 // A store may have gone on in a later archive, and erased events there. A restore of the earlier archive repeats these
 // erasures. The later store may have given the sequences of lost events to others, so an erased event is recognized by
-// its id. A trim with ERASE is repeated by versions, since it is meant for all that the stream had.
+// its id. A trim with ERASE is repeated by versions, since it is meant for all that the stream had. The later store may
+// also have lost snapshots of an erased event, so the restore finds these itself.
 
 // LaterError says that the erasures of a later archive can't be read.
 type LaterError struct {
@@ -108,14 +109,20 @@ func (r *revision) repeatErasures(later *laterErasures) (events uint64, _ error)
 	var records []deletion.Record
 	var firsts []deletion.First
 	firstOf := make(map[event.StreamKey]int) // index in firsts
+	// snapshots has the streams for the snapshots of the erased events that were read so far.
+	snapshots := make(map[event.StreamKey]bool)
 	err := log.walkBodies(func(at event.Place, _ *segment.Frame, body *segment.Body) error {
 		for ev := new(event.Event); body != nil && body.Next(ev); {
-			isTrimmed := later.trims.Fate(ev, at) != event.Kept
+			isTrimmed := later.trims.Fate(ev, at) != event.Kept ||
+				snapshots[event.StreamKey{Key: ev.Key, ID: ev.Stream}] && r.isErasedWithItsEvents(ev)
 			if !r.isOfClient(ev) || !isTrimmed && !later.ids[ev.ID] || r.final.Fate(ev, at) != event.Kept ||
 				!isTrimmed && ev.Fate == event.Erased {
 				continue
 			}
 			events++
+			for _, id := range deletion.SnapshotsOf(ev.Stream) {
+				snapshots[event.StreamKey{Key: ev.Key, ID: id}] = true
+			}
 			if !isTrimmed {
 				erased := deletion.Numbered{Partition: ev.Partition, Sequence: ev.Sequence}
 				records = append(records, deletion.Record{Kind: deletion.Erase, Event: erased})
@@ -140,4 +147,10 @@ func (r *revision) repeatErasures(later *laterErasures) (events uint64, _ error)
 	}
 	r.source.repeated = records
 	return events, err
+}
+
+// isErasedWithItsEvents says whether a server takes an event for a snapshot, given that the id of its stream fits.
+func (r *revision) isErasedWithItsEvents(ev *event.Event) bool {
+	return !deletion.IsAdapterSnapshots(ev.Stream) ||
+		r.source.identity.Format >= segment.Format8 && !deletion.IsForeign(ev.Stream, ev.Name, ev.Metadata)
 }

@@ -202,3 +202,19 @@ func TestRestore_KeepsErasuresApartFromTrimsWithOtherBuckets(t *testing.T) {
 		}
 	}
 }
+
+// The later store may have lost a snapshot, and so could not erase it with its events.
+func TestRestore_ErasesTheSnapshotsThatALaterArchiveLacks(t *testing.T) {
+	h := newHistory(t, 1)
+	erased := h.append("a", 1)
+	for _, stream := range []string{"b", "c", "snapshot-{a}", "snapshot-{b}", "snapshot-{c}"} {
+		h.append(stream, 2)
+	}
+	earlier := h.archived()
+	h.erase(erased)
+	h.trimAndErase(2, "b")
+	_, to := restore(t, backup.PlanOptions{Later: h.archived()}, earlier...)
+	wantStreams(t, to, map[string]string{
+		"a": "e", "b": "tt", "c": "kk", "snapshot-{a}": "tt", "snapshot-{b}": "tt", "snapshot-{c}": "kk",
+	})
+}
