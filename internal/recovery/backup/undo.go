@@ -9,6 +9,7 @@ import (
 
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/group"
 	"sierradb/core/segment"
 )
 
@@ -58,6 +59,8 @@ type undoing struct {
 	before *deletion.State                   // at the time, with what is purged; nil until a later record is read
 	wider  *Reviewed                         // the last expiry since the time whose prefix is shorter
 	first  uint64                            // the entry of the first deletion that is undone
+	// catalog is the last list of consumer groups, which only bucket 0 has. It is nil if that list is lost.
+	catalog []byte
 }
 
 // planUndo decides which records become tombstones.
@@ -110,6 +113,30 @@ func (p *Plan) planUndo(logs []*revision, u *Undo) error {
 	}
 	p.Revised.Streams = sortedSet(p.Revised.Streams)
 	p.Revised.Appended = sortedSet(p.Revised.Appended)
+	return p.reviseGroups(all[0])
+}
+
+// reviseGroups raises the revision of each consumer group whose streams get events back. A group takes a selected event
+// that it has passed for acknowledged, but it may have passed these events while they were trimmed. After a new
+// revision, it no longer claims to know what became of the events that it has passed.
+func (p *Plan) reviseGroups(first *undoing) error {
+	if first.catalog == nil || p.Identity.Format < segment.Format8 || p.Buckets != p.Identity.Buckets {
+		return nil // the new store has no groups with a history
+	}
+	groups, err := group.DecodeCatalog(first.catalog)
+	if err != nil {
+		return err
+	}
+	isRevised := false
+	for _, g := range groups {
+		if slices.ContainsFunc(p.Revised.Streams, g.Filter.HasPrefixOf) {
+			g.Revision++
+			isRevised = true
+		}
+	}
+	if isRevised {
+		p.addOwn(first.revision, group.CatalogStream, "groups", group.EncodeCatalog(groups))
+	}
 	return nil
 }
 

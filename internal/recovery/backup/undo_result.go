@@ -8,6 +8,7 @@ import (
 
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/group"
 )
 
 // What the events that an undo brings back mean for retention policies, and for the events that were appended since.
@@ -177,6 +178,12 @@ func (r *undoResult) take(ev *event.Event, at event.Place, index uint64, time in
 	}
 	r.previous = deletion.MarkOf(at)
 	if !r.isOfClient(ev) {
+		if ev.Stream == group.CatalogStream {
+			r.catalog = nil
+			if ev.Fate == event.Kept {
+				r.catalog = slices.Clone(ev.Payload)
+			}
+		}
 		return
 	}
 	if r.wider != nil && deletion.MarkOf(at) <= r.wider.Expiry.Through && strings.HasPrefix(ev.Stream, r.Prefix) {

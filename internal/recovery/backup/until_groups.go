@@ -72,12 +72,6 @@ func (g *groupsAtEnd) isLost(id uint32, stream string) bool {
 // dropGroups ends bucket 0 with a list of groups that lacks those whose progress is lost. It ends each log that lacks
 // batches with one that no longer needs them.
 func (p *Plan) dropGroups(logs []*revision, ends []groupsAtEnd) error {
-	add := func(r *revision, stream, name string, payload []byte) {
-		r.added = append(r.added, event.Transaction{
-			Key: route.HomeOf(stream), Partition: event.PartitionID(p.Identity.Partitions),
-			Events: []event.NewEvent{{Stream: stream, Name: name, Payload: payload}},
-		})
-	}
 	var catalog []byte
 	isCatalogLost := false
 	for i, g := range ends {
@@ -86,7 +80,7 @@ func (p *Plan) dropGroups(logs []*revision, ends []groupsAtEnd) error {
 		}
 		if g.lacksBatches() {
 			batch := progress.Batch{From: g.readable, LostBefore: g.last.LostBefore}
-			add(logs[i], progress.Stream, progress.EventName, batch.Encode())
+			p.addOwn(logs[i], progress.Stream, progress.EventName, batch.Encode())
 		}
 		if slices.Contains(g.lost, group.CatalogStream) {
 			isCatalogLost = true
@@ -104,6 +98,14 @@ func (p *Plan) dropGroups(logs []*revision, ends []groupsAtEnd) error {
 		return err
 	}
 	p.Revised.Lost.Groups, p.Revised.Lost.AllGroups = dropped, isCatalogLost
-	add(logs[0], group.CatalogStream, "groups", edited)
+	p.addOwn(logs[0], group.CatalogStream, "groups", edited)
 	return nil
+}
+
+// addOwn appends an event of the own partition to a revised log.
+func (p *Plan) addOwn(r *revision, stream, name string, payload []byte) {
+	r.added = append(r.added, event.Transaction{
+		Key: route.HomeOf(stream), Partition: event.PartitionID(p.Identity.Partitions),
+		Events: []event.NewEvent{{Stream: stream, Name: name, Payload: payload}},
+	})
 }

@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/group"
 	"sierradb/internal/recovery/backup"
 	"sierradb/sim/internal/model"
 )
@@ -174,6 +175,9 @@ func (c *revisionCheck) checkLeftDeleted(
 ) *model.Violation {
 	var added []deletion.Record
 	for _, f := range log.frames[len(b.Entries):] {
+		if f.events()[0].Stream == group.CatalogStream { // with new revisions of the groups that get events back
+			continue
+		}
 		d := deletion.Decode(&f.events()[0])
 		if u.Prefix != "" || d.Kind != deletion.Trim && d.Kind != deletion.Expire {
 			return model.Violated("D11 undo", "the undo %+v appends %+v", *u, d)
