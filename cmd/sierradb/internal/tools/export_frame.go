@@ -173,7 +173,8 @@ func (f *frameCheck) explain(invalid error, text []byte, isLast bool) error {
 	if f.header > 0 && !json.Valid(text) && (isLast || bytes.Contains(text, []byte(`{"export":{`))) {
 		return f.errTruncated()
 	}
-	if string(text) == headerStart || bytes.HasPrefix(text, []byte(headerStart+headerStart)) {
+	// If its lines end with carriage returns, the whole file is one line.
+	if bytes.HasPrefix(text, []byte(headerStart)) && !json.Valid(text) && !bytes.ContainsRune(text, '\r') {
 		return errors.New("the export is truncated within its header line: " + exportAgain)
 	}
 	return invalid

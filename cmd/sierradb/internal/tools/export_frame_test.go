@@ -52,6 +52,8 @@ func TestImport_IncompleteFramedFile(t *testing.T) {
 	f("begins in line 1 is truncated after 0 events", framed[:1])
 	f("truncated within its header line", []string{headerStart})
 	f("truncated within its header line", []string{headerStart}, framed)
+	f("truncated within its header line", []string{framed[0][:30]})
+	f("truncated within its header line", []string{framed[0][:30]}, framed)
 	f("truncated after 4 events", framed[:5])
 	f("truncated after 12 events", framed[:13])
 	f("line 6: the export that begins in line 1 is truncated", framed[:5], []string{framed[5][:30]})
