@@ -147,6 +147,54 @@ func TestImport_RefusesAGapBetweenPieces(t *testing.T) {
 	importLines(t, target, second, cmdline.ExitOK, "1 event appended", "--accept-gaps")
 }
 
+// The target has had the deleted events, and has deleted them too, so it shows that they are missing.
+func TestImport_AcceptsAGapThatTheTargetShows(t *testing.T) {
+	t.Chdir(t.TempDir())
+	f := func(names ...string) {
+		t.Helper()
+		source, target := servingCustomer(t), servingCustomer(t)
+		first := exportedWithFrame(t, source)
+		for _, name := range names {
+			do(t, source, "EAPPEND", "customer", name)
+		}
+		do(t, source, "ETRIM", "customer", "MAXLEN", 1, "ERASE")
+		second := exportedAfter(t, source, first)
+		importLines(t, target, second, cmdline.ExitError, "the source has deleted event")
+		do(t, target, "ETRIM", "customer", "MAXLEN", 0, "ERASE")
+		importLines(t, target, second, cmdline.ExitOK, "1 event appended")
+	}
+	f("Forgotten")
+	f("Left", "Forgotten")
+	f("Moved")
+}
+
+func TestImport_RefusesAnErasedEventAtTheEndOfTheTarget(t *testing.T) {
+	t.Chdir(t.TempDir())
+	source, target := servingCustomer(t), servingCustomer(t)
+	first := exportedWithFrame(t, source)
+	do(t, source, "EAPPEND", "customer", "Moved", "EVENT_ID", movedID(3))
+	do(t, source, "EERASE", movedID(3))
+	importLines(t, target, exportedAfter(t, source, first), cmdline.ExitError, customerHasGaps)
+}
+
+func TestExportAfter_WarnsOfEachGapOnce(t *testing.T) {
+	t.Chdir(t.TempDir())
+	source, target := servingCustomer(t), servingCustomer(t)
+	saveLines(t, "first.jsonl", exportedWithFrame(t, source))
+	do(t, source, "EMAPPEND", "{other}", "other", "Lost", "other", "Kept")
+	do(t, source, "ETRIM", "other", "MAXLEN", 1)
+	do(t, source, "EAPPEND", "customer", "Moved", "EVENT_ID", movedID(3))
+	do(t, source, "EERASE", movedID(3))
+	const both = `2 streams ("customer", "other")`
+	saveLines(t, "second.jsonl", []string{
+		wantStderr(t, cmdline.ExitOK, both, "export", "-a", source, "--after", "first.jsonl"),
+	})
+	got := runTool("import", "-a", target, "--accept-gaps", "second.jsonl").stderr
+	if !strings.Contains(got, both) || strings.Count(got, "lacks deleted events") != 1 {
+		t.Errorf("the import warns %q", got)
+	}
+}
+
 func TestExportAfter_ChecksTheEarlierFile(t *testing.T) {
 	t.Chdir(t.TempDir())
 	source := servingCustomer(t)

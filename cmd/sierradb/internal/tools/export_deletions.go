@@ -32,10 +32,11 @@ type deletionFinder struct {
 }
 
 // findDeletions returns the gaps of the new events, and what the store has deleted since the first export began.
+// It leaves these gaps in found, because the read that prints the events sees only some of them.
 func (c *exportCall) findDeletions(
-	ctx context.Context, reader *boundedReader, earlier frameEnd,
+	ctx context.Context, reader *boundedReader, earlier frameEnd, found *gapFinder,
 ) (gapList, []deletedRef, error) {
-	f := &deletionFinder{db: reader.db, gaps: c.newGapFinder(), deleted: make(map[client.StreamID][]uint64)}
+	f := &deletionFinder{db: reader.db, gaps: found, deleted: make(map[client.StreamID][]uint64)}
 	// The events come first: a stream must not be listed as empty if the export has new events of it.
 	if err := c.checkEvents(reader.pages(ctx, earlier.Position), f.takeNew); err != nil {
 		return gapList{}, nil, err
@@ -50,7 +51,7 @@ func (c *exportCall) findDeletions(
 		}
 	}
 	deleted, err := f.describe(ctx)
-	return f.gaps.gaps, deleted, err
+	return found.rewind(), deleted, err
 }
 
 func explainListing(err error) error {

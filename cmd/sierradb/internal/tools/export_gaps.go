@@ -38,6 +38,7 @@ type streamGap struct {
 	Key     uuid.UUID `json:"key"`
 	Version uint64    `json:"version"`
 	ID      uuid.UUID `json:"id"`
+	Name    string    `json:"name"`
 }
 
 // IsZero leaves an empty list out of JSON.
@@ -92,6 +93,13 @@ func (f *gapFinder) take(e *client.Event) {
 	f.note(e)
 }
 
+// rewind prepares a second read of the same events, and returns a copy of the gaps so far.
+func (f *gapFinder) rewind() gapList {
+	clear(f.next)
+	f.versions = 0
+	return gapList{f.gaps.Count, slices.Clone(f.gaps.Streams)}
+}
+
 // knows says whether take has got an event of a stream.
 func (f *gapFinder) knows(stream string, key uuid.UUID) bool {
 	_, isKnown := f.next[f.hash(stream, key)]
@@ -107,7 +115,8 @@ func (f *gapFinder) note(e *client.Event) {
 		f.index[stream] = i
 		f.gaps.Count++
 	}
-	found := streamGap{strings.Clone(e.Stream), e.PartitionKey, e.Version, e.ID} // the event shares its page's memory
+	// The event shares its page's memory.
+	found := streamGap{strings.Clone(e.Stream), e.PartitionKey, e.Version, e.ID, strings.Clone(e.Name)}
 	switch {
 	case i >= listedGapsMax:
 	case i == len(f.gaps.Streams):

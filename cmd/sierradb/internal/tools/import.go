@@ -133,6 +133,8 @@ type importCall struct {
 	acceptGaps bool
 	deliver    bool
 	noReaders  bool
+
+	continues bool // the export that is being checked was made with --after
 }
 
 func (c *importCall) defineFlags(fs *pflag.FlagSet) {
@@ -213,7 +215,10 @@ func (c *importCall) run() (int, error) {
 	}
 	im := newImporter(db)
 	frames := frameCheck{required: c.framed, onFrame: func(l frameLine) error {
-		im.continues = im.continues || l.Export != nil && l.Export.Version == continuedVersion
+		if l.Export != nil {
+			c.continues = l.Export.Version == continuedVersion
+			im.continues = im.continues || c.continues
+		}
 		return c.checkFrameLine(ctx, db, l)
 	}}
 	defer func() { im.db.Close() }() // it may have connected again

@@ -13,6 +13,9 @@ const wrongState = "an aggregate of such a stream would load a wrong state, with
 // checkIncomplete refuses the streams that a framed export lists as having gaps, unless the user accepts them.
 func (c *importCall) checkIncomplete(ctx context.Context, db *client.Client, listed gapList) error {
 	gaps, err := unfilledGaps(ctx, db, listed)
+	if err == nil && c.continues {
+		gaps, err = hiddenGaps(ctx, db, gaps)
+	}
 	switch {
 	case err != nil || gaps.IsZero():
 		return withLoginAdvice(err)
@@ -44,4 +47,28 @@ func unfilledGaps(ctx context.Context, db *client.Client, listed gapList) (gapLi
 		}
 	}
 	return unfilled, nil
+}
+
+// hiddenGaps leaves out the streams of which the target has all earlier events, so that the first new one keeps its
+// version. It also leaves out a forgotten stream that the target has, since that has no state. The target shows both
+// gaps, because checkDeleted demands the same deletions there.
+func hiddenGaps(ctx context.Context, db *client.Client, listed gapList) (gapList, error) {
+	commands := make([][]any, len(listed.Streams))
+	for i, s := range listed.Streams {
+		commands[i] = []any{"ESVER", s.Stream, "PARTITION_KEY", s.Key}
+	}
+	hidden := gapList{Count: listed.Count}
+	failed, err := doAll(ctx, db, commands, func(i int, last client.Value) {
+		s := listed.Streams[i]
+		keepsVersion := s.Name != client.ErasedName && uint64(last.Int)+1 == s.Version
+		if !last.IsNull() && (keepsVersion || s.Name == client.ForgottenName) {
+			hidden.Count--
+		} else {
+			hidden.Streams = append(hidden.Streams, s)
+		}
+	})
+	if err != nil {
+		return gapList{}, fmt.Errorf("the version of stream %q: %w", listed.Streams[failed].Stream, err)
+	}
+	return hidden, nil
 }
