@@ -42,7 +42,8 @@ var EStreams = Module{
 				"stream. The rules above for pages don't apply: a page may be empty although has_more is true.",
 		},
 		Returns: "A map with has_more and streams. A stream is a map with stream_id, partition_key, " +
-			"partition_id and stream_version, the version of its last event.",
+			"partition_id and stream_version, the version of its last event. With DELETED, the entry of an erasure " +
+			"also has erased.",
 		Examples: []string{"ESTREAMS", "ESTREAMS PREFIX order- COUNT 10", "ESTREAMS PREFIX order- AFTER order-17"},
 		Errors:   inTableOrder([]Code{Syntax, InvalidArg, WrongPos}, readErrors),
 	},
@@ -112,8 +113,14 @@ func (c *estreams) Done(call *Call) {
 }
 
 // stream adds a stream as a map: ev has its names and its last version.
-func (c *Call) stream(ev *event.Event) {
-	c.Map(4)
+func (c *Call) stream(ev *event.Event, isErased bool) {
+	if isErased {
+		c.Map(5)
+		c.Simple("erased")
+		c.Bool(true)
+	} else {
+		c.Map(4)
+	}
 	c.Simple("stream_id")
 	c.BulkString(ev.Stream)
 	c.Simple("partition_key")

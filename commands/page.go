@@ -110,7 +110,7 @@ func (b *Page) Event(ev *event.Event) bool {
 			b.packed.addPosition(c.session.PositionText(&b.pull.Next))
 		}
 	case b.streams:
-		c.stream(ev)
+		c.stream(ev, b.nextMax > 0 && ev.Name == event.ErasedName)
 	case b.dealt != nil:
 		c.state.Buf = appendDealt(c.state.Buf, c.state.Form, ev, b.dealt)
 	case b.pull != nil:

@@ -14,7 +14,8 @@ func (c *talker) endPosition() string {
 	return textOf(c.want("", "EPREAD * FROM LATEST COUNT 0"), "position")
 }
 
-// wantDeleted lists the deletions behind a position, in pages of several sizes. Each entry is written STREAM/VERSION.
+// wantDeleted lists the deletions behind a position, in pages of several sizes. Each entry is written STREAM/VERSION,
+// and that of an erasure with a final "!".
 func (c *talker) wantDeleted(want, since, options string) {
 	c.t.Helper()
 	for _, count := range []int{1, 2, 1000} {
@@ -24,7 +25,11 @@ func (c *talker) wantDeleted(want, since, options string) {
 			streams, _ := page.Get("streams")
 			for _, s := range streams.Elems {
 				version, _ := s.Get("stream_version")
-				got = append(got, fmt.Sprintf("%s/%d", textOf(s, "stream_id"), version.Int))
+				entry := fmt.Sprintf("%s/%d", textOf(s, "stream_id"), version.Int)
+				if _, isErased := s.Get("erased"); isErased {
+					entry += "!"
+				}
+				got = append(got, entry)
 			}
 			at = textOf(page, "next")
 		}
@@ -52,7 +57,7 @@ func TestListDeleted_TrimsAndErasures(t *testing.T) {
 		c.want("", deletion)
 	}
 	for range 2 {
-		c.wantDeleted("a-2/2 b-1/2 b-2/1 b-3/2", since, "")
+		c.wantDeleted("a-2/2 b-1/2! b-2/1! b-3/2!", since, "")
 		c.wantDeleted("a-1/0 a-2/2", beginning, " PREFIX a-")
 		c.compact()
 	}

@@ -1,7 +1,8 @@
 package event
 
 // DeletedListing makes a query of kind ListStreams list what the deletions behind a position have taken. The sink then
-// receives the stream and the version of each erased or expired event, and of the last event of each trim.
+// receives the stream and the version of each erased or expired event, and of the last event of each trim. The name
+// is [ErasedName] if the deletion was an erasure, and otherwise empty.
 type DeletedListing struct {
 	Since Position
 	At    DeletedCursor // where the page begins; zero for the first page

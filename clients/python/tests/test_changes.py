@@ -25,6 +25,7 @@ from sierradb import (
     EventType,
     Forgotten,
     New,
+    Query,
     SierraDB,
     SierraError,
     Unreadable,
@@ -74,6 +75,13 @@ def run_block(word, folder, addresses=None, **variables):
         script = script.replace(example, address)
     program = f'sierradb() {{ command "{BINARY}" "$@"; }}\n'
     subprocess.run(["bash", "-ec", program + script], cwd=folder, env=os.environ | variables, check=True)
+
+
+def repeat_deletions(new, folder):
+    run_block("> deleted.jsonl", folder)
+    page = (ROOT / "docs/guides/import-export.md").read_text()
+    [loop] = [block for block in re.findall(r"(?s)```python\n(.*?)```", page) if "deleted.jsonl" in block]
+    exec(dedent(loop), {"new": new, "Path": folder.joinpath})
 
 
 @pytest.mark.parametrize(
@@ -272,8 +280,6 @@ def test_a_category_is_renamed(store, server, tmp_path):
 
 
 def test_a_migration_keeps_a_stream_that_the_new_store_has_trimmed_further(store, server, tmp_path):
-    page = (ROOT / "docs/guides/import-export.md").read_text()
-    [loop] = [block for block in re.findall(r"(?s)```python\n(.*?)```", page) if "deleted.jsonl" in block]
     streams, target = ["cart-1", "cart-2"], Server(tmp_path / "new")
     try:
         addresses = {"old:9090": f"127.0.0.1:{server.port}", "new:9090": f"127.0.0.1:{target.port}"}
@@ -285,11 +291,30 @@ def test_a_migration_keeps_a_stream_that_the_new_store_has_trimmed_further(store
         store.append("cart-2", "Added")
         store.trim("cart-2", keep=1)
         run_block("> rest.jsonl", tmp_path, addresses)
-        run_block("> deleted.jsonl", tmp_path)
         with SierraDB(addresses["new:9090"]) as new:
             new.trim("cart-1", keep=2)
-            exec(dedent(loop), {"new": new, "Path": tmp_path.joinpath})
+            repeat_deletions(new, tmp_path)
             assert [[e.version for e in new.read(stream)] for stream in streams] == [[2, 3], []]
+    finally:
+        target.kill()
+
+
+def test_a_migration_repeats_a_trim_as_a_trim_and_an_erasure_as_an_erasure(store, server, tmp_path):
+    aggregate, target = Aggregate(0, lambda n, _: n + 1, revision="count-1", snapshot_every=2), Server(tmp_path / "new")
+    try:
+        addresses = {"old:9090": f"127.0.0.1:{server.port}", "new:9090": f"127.0.0.1:{target.port}"}
+        for stream in ["cart-1", "guest-1"] * 3:
+            store.decide_stream(stream, lambda _, stream=stream: [New(stream, "Added")], aggregate=aggregate)
+        run_block("old:9090 > events.jsonl", tmp_path, addresses)
+        run_block("new:9090 events.jsonl", tmp_path, addresses)
+        store.trim("cart-1", keep=2)
+        store.trim("guest-1", keep=2, erase=True)
+        run_block("old:9090 --after events.jsonl > rest.jsonl", tmp_path, addresses)
+        with SierraDB(addresses["new:9090"]) as new:
+            repeat_deletions(new, tmp_path)
+            run_block("new:9090 rest.jsonl", tmp_path, addresses)
+            assert new.load("cart-1", aggregate).state == 3, "only the snapshot has the first event"
+            assert new.decide("guest-1", Query(prefixes=["guest-1"]), lambda _: []) is None, "a trim would stop it"
     finally:
         target.kill()
 

@@ -62,7 +62,7 @@ func (p *deletedPage) step() error {
 	err := p.read(p.records(p.at.Record-1, event.NoVersion), func(ev *event.Event, _ event.Place) bool {
 		record = deletion.Decode(ev)
 		needsEvents = record.Kind == deletion.Erase || record.Kind == deletion.Expire
-		return !needsEvents && p.listTrims(record.Firsts)
+		return !needsEvents && p.listTrims(&record)
 	})
 	switch {
 	case errors.Is(err, errLacksEvent):
@@ -99,11 +99,11 @@ func (p *deletedPage) findFirstRecord() error {
 }
 
 // listTrims reports whether all streams of a record have fitted into the page.
-func (p *deletedPage) listTrims(firsts []deletion.First) bool {
-	for w := &p.at.Within; w.Number < uint64(len(firsts)); w.Number++ {
-		f := &firsts[w.Number]
+func (p *deletedPage) listTrims(record *deletion.Record) bool {
+	for w := &p.at.Within; w.Number < uint64(len(record.Firsts)); w.Number++ {
+		f := &record.Firsts[w.Number]
 		last := event.Event{Partition: f.Partition, Key: f.Stream.Key, Stream: f.Stream.ID, Version: f.Version - 1}
-		if f.Version > 0 && !p.list(&last) {
+		if f.Version > 0 && !p.list(&last, record.Kind) {
 			return false
 		}
 	}
@@ -114,7 +114,7 @@ func (p *deletedPage) listTrims(firsts []deletion.First) bool {
 func (p *deletedPage) listErased(n deletion.Numbered) error {
 	s := event.Selection{Kind: event.RecallEvents, Partition: n.Partition, From: uint64(n.Sequence), Limit: 1}
 	s.To = s.From
-	err := p.read(s, func(ev *event.Event, _ event.Place) bool { return p.list(ev) })
+	err := p.read(s, func(ev *event.Event, _ event.Place) bool { return p.list(ev, deletion.Erase) })
 	if err == nil && !p.isFull {
 		p.endRecord()
 	}
@@ -174,7 +174,7 @@ func (p *deletedPage) listExpiredIn(partition event.PartitionID, e deletion.Expi
 	isDone := false
 	err := p.read(s, func(ev *event.Event, at event.Place) bool {
 		isDone = deletion.MarkOf(at) > e.Through
-		if isDone || strings.HasPrefix(ev.Stream, e.Prefix) && !p.list(ev) {
+		if isDone || strings.HasPrefix(ev.Stream, e.Prefix) && !p.list(ev, deletion.Expire) {
 			return false
 		}
 		w.Number++
@@ -190,11 +190,14 @@ func (p *deletedPage) listExpiredIn(partition event.PartitionID, e deletion.Expi
 
 // list passes a deleted event to the sink, unless the query leaves it out. It returns false if the page is full. The
 // user's right to read was checked for the prefix.
-func (p *deletedPage) list(ev *event.Event) bool {
+func (p *deletedPage) list(ev *event.Event, by deletion.Kind) bool {
 	if event.IsOwn(ev.Partition, p.r.o.Partitions) || !strings.HasPrefix(ev.Stream, p.Prefix) {
 		return true
 	}
 	named := event.Event{Partition: ev.Partition, Key: ev.Key, Stream: ev.Stream, Version: ev.Version}
+	if by.Erases() {
+		named.Name = event.ErasedName
+	}
 	p.isFull = p.listed == p.Limit || !p.Sink.Event(&named)
 	p.listed++
 	return !p.isFull

@@ -114,6 +114,7 @@ func TestExportAfter_ListsDeletions(t *testing.T) {
 		"trimmed":      {[]any{"ETRIM", "customer", "MAXLEN", 2}, deletedRef{Before: new(movedID(1))}, movedID(0)},
 		"erased":       {[]any{"EERASE", movedID(2)}, deletedRef{ID: new(movedID(2))}, movedID(2)},
 		"whole stream": {[]any{"ETRIM", "customer", "MAXLEN", 0}, deletedRef{}, movedID(0)},
+		"all erased":   {[]any{"ETRIM", "customer", "MAXLEN", 0, "ERASE"}, deletedRef{Erase: true}, movedID(0)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Chdir(t.TempDir())

@@ -21,6 +21,7 @@ type deletedRef struct {
 	Key    uuid.UUID  `json:"key"`
 	ID     *uuid.UUID `json:"id,omitempty"`
 	Before *uuid.UUID `json:"before,omitempty"`
+	Erase  bool       `json:"erase,omitempty"` // without ID: the stream has had an erasure, and not only trims
 }
 
 // A deletionFinder collects the streams that may have new gaps.
@@ -29,6 +30,7 @@ type deletionFinder struct {
 	gaps    *gapFinder
 	streams []streamStart                // from version 0
 	deleted map[client.StreamID][]uint64 // versions; it has all of the streams
+	erased  map[client.StreamID]bool     // the streams with an erasure
 }
 
 // findDeletions returns the gaps of the new events, and what the store has deleted since the first export began.
@@ -36,7 +38,9 @@ type deletionFinder struct {
 func (c *exportCall) findDeletions(
 	ctx context.Context, reader *boundedReader, earlier frameEnd, found *gapFinder,
 ) (gapList, []deletedRef, error) {
-	f := &deletionFinder{db: reader.db, gaps: found, deleted: make(map[client.StreamID][]uint64)}
+	f := &deletionFinder{
+		db: reader.db, gaps: found, deleted: make(map[client.StreamID][]uint64), erased: make(map[client.StreamID]bool),
+	}
 	// The events come first: a stream must not be listed as empty if the export has new events of it.
 	if err := c.checkEvents(reader.pages(ctx, earlier.Position), f.takeNew); err != nil {
 		return gapList{}, nil, err
@@ -94,7 +98,11 @@ func (f *deletionFinder) listDeleted(ctx context.Context, prefix, since string) 
 			if err != nil {
 				return err
 			}
-			f.add(client.StreamID{ID: field(s, "stream_id").Text(), PartitionKey: key}, uint64(field(s, "stream_version").Int))
+			stream := client.StreamID{ID: field(s, "stream_id").Text(), PartitionKey: key}
+			f.add(stream, uint64(field(s, "stream_version").Int))
+			if _, isErased := s.Get("erased"); isErased {
+				f.erased[stream] = true
+			}
 		}
 		since = field(page, "next").Text()
 	}
@@ -139,7 +147,7 @@ func (f *deletionFinder) describe(ctx context.Context) (deleted []deletedRef, _ 
 	}
 	kept, err := firstUnerased(ctx, f.db, trimmed)
 	for i, e := range kept {
-		ref := deletedRef{Stream: trimmed[i].ID, Key: trimmed[i].PartitionKey}
+		ref := deletedRef{Stream: trimmed[i].ID, Key: trimmed[i].PartitionKey, Erase: f.erased[trimmed[i].StreamID]}
 		if e != nil {
 			ref.Before = &e.ID
 		}
