@@ -32,7 +32,7 @@ var runners = map[string][]runner{
 	"guides/import-export.md": {
 		runBy(e2e+"clients/guides_test.go", "> events.jsonl", "sierradb import", "gaps", "> rest.jsonl",
 			"> deleted.jsonl", "new:9090 rest.jsonl"),
-		runBy("clients/python/tests/test_changes.py", "renamed.jsonl"),
+		runBy("clients/python/tests/test_changes.py", "rename.sed > events.jsonl", "rename.sed > rest.jsonl"),
 		runBy(e2e+"clients/analysts_test.go", "## Events for analysts"),
 	},
 	"guides/tenants.md":         {runBy(e2e + "server/manual_test.go")},

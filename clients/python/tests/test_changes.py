@@ -1,6 +1,5 @@
 """The procedures of docs/guides/changes.md, with the code of examples/changes.py, beside writers."""
 
-import os
 import random
 import re
 import runpy
@@ -24,6 +23,7 @@ from sierradb import (
     Aggregate,
     EventType,
     Forgotten,
+    IncompleteHistory,
     New,
     Query,
     SierraDB,
@@ -68,13 +68,13 @@ def writing(step):
         writer.result()
 
 
-def run_block(word, folder, addresses=None, **variables):
+def run_block(word, folder, addresses=None):
     blocks = re.findall(r"(?s)```sh\n(.*?)```", (ROOT / "docs/guides/import-export.md").read_text())
     [script] = [block for block in blocks if word in block]
     for example, address in (addresses or {}).items():
         script = script.replace(example, address)
     program = f'sierradb() {{ command "{BINARY}" "$@"; }}\n'
-    subprocess.run(["bash", "-ec", program + script], cwd=folder, env=os.environ | variables, check=True)
+    subprocess.run(["bash", "-ec", program + script], cwd=folder, check=True)
 
 
 def repeat_deletions(new, folder):
@@ -252,29 +252,46 @@ def test_an_event_is_both_replaced_and_erased(store):
 def test_a_category_is_renamed(store, server, tmp_path):
     numbers, aggregate = count(2**62), Aggregate(0, guide.price, revision="price-1", snapshot_every=2)
 
-    def reprice():
-        stream = f"booking-{random.randrange(5)}"
+    def reprice(stream):
         store.decide_stream(
             stream, lambda _: [guide.Repriced.new(stream, guide.Price(next(numbers)))], aggregate=aggregate
         )
 
     def content(db, prefix):
-        return {s.id.removeprefix(prefix): [(e.id, e.payload) for e in db.read(s.id)] for s in db.streams(prefix)}
+        return {
+            s.id.removeprefix(prefix): [(e.id, e.payload) for e in db.read(s.id, partition_key=s.key)]
+            for s in db.streams(prefix)
+        }
 
     store.append("guest-1", "Noted", {"stream": "booking-1"})
+    for _ in range(3):
+        reprice("booking-gone")
+    store.append("booking-own-key", "Noted", partition_key=(key := uuid4()))
     target = Server(tmp_path / "new")
     try:
-        addresses = {"OLD": f"127.0.0.1:{server.port}", "NEW": f"127.0.0.1:{target.port}"}
-        with writing(reprice) as steps:
+        addresses = {"old:9090": f"127.0.0.1:{server.port}", "new:9090": f"127.0.0.1:{target.port}"}
+        with writing(lambda: reprice(f"booking-{random.randrange(5)}")) as steps:
             steps(20)
-            run_block("renamed.jsonl", tmp_path, **addresses)
+            run_block("rename.sed > events.jsonl", tmp_path, addresses)
+            run_block("new:9090 events.jsonl", tmp_path, addresses)
             steps()
-        run_block("renamed.jsonl", tmp_path, **addresses)
-        with SierraDB(addresses["NEW"]) as renamed:
+        store.forget("booking-gone")
+        store.trim("booking-own-key", keep=0, partition_key=key)
+        run_block("rename.sed > rest.jsonl", tmp_path, addresses)
+        with pytest.raises(subprocess.CalledProcessError):
+            run_block("new:9090 rest.jsonl", tmp_path, addresses)
+        with SierraDB(addresses["new:9090"]) as renamed:
+            repeat_deletions(renamed, tmp_path)
+            run_block("new:9090 rest.jsonl", tmp_path, addresses)
             assert content(renamed, "reservation-") == content(store, "booking-")
+            assert content(renamed, "snapshot-{reservation-") == content(store, "snapshot-{booking-") != {}
             assert content(renamed, "guest-") == content(store, "guest-")
-            assert list(store.streams("snapshot-"))
-            assert not [*renamed.streams("booking-"), *renamed.streams("snapshot-")]
+            assert not [*renamed.streams("booking-"), *renamed.streams("snapshot-{booking-")]
+            for stream in store.streams("booking-"):
+                if (number := stream.id.removeprefix("booking-")).isdigit():
+                    assert renamed.load(f"reservation-{number}", aggregate) == store.load(stream.id, aggregate)
+            with pytest.raises(IncompleteHistory):
+                renamed.load("reservation-gone", aggregate)
     finally:
         target.kill()
 
@@ -290,7 +307,7 @@ def test_a_migration_keeps_a_stream_that_the_new_store_has_trimmed_further(store
         store.trim("cart-1", keep=3)
         store.append("cart-2", "Added")
         store.trim("cart-2", keep=1)
-        run_block("> rest.jsonl", tmp_path, addresses)
+        run_block("old:9090 --after events.jsonl > rest.jsonl", tmp_path, addresses)
         with SierraDB(addresses["new:9090"]) as new:
             new.trim("cart-1", keep=2)
             repeat_deletions(new, tmp_path)
@@ -303,18 +320,18 @@ def test_a_migration_repeats_a_trim_as_a_trim_and_an_erasure_as_an_erasure(store
     aggregate, target = Aggregate(0, lambda n, _: n + 1, revision="count-1", snapshot_every=2), Server(tmp_path / "new")
     try:
         addresses = {"old:9090": f"127.0.0.1:{server.port}", "new:9090": f"127.0.0.1:{target.port}"}
-        for stream in ["cart-1", "guest-1"] * 3:
+        for stream in ["cart-1", "{guest}1"] * 3:
             store.decide_stream(stream, lambda _, stream=stream: [New(stream, "Added")], aggregate=aggregate)
         run_block("old:9090 > events.jsonl", tmp_path, addresses)
         run_block("new:9090 events.jsonl", tmp_path, addresses)
         store.trim("cart-1", keep=2)
-        store.trim("guest-1", keep=2, erase=True)
+        store.trim("{guest}1", keep=2, erase=True)
         run_block("old:9090 --after events.jsonl > rest.jsonl", tmp_path, addresses)
         with SierraDB(addresses["new:9090"]) as new:
             repeat_deletions(new, tmp_path)
             run_block("new:9090 rest.jsonl", tmp_path, addresses)
             assert new.load("cart-1", aggregate).state == 3, "only the snapshot has the first event"
-            assert new.decide("guest-1", Query(prefixes=["guest-1"]), lambda _: []) is None, "a trim would stop it"
+            assert new.decide("{guest}", Query(prefixes=["{guest}"]), lambda _: []) is None, "a trim would stop it"
     finally:
         target.kill()
 

@@ -15,7 +15,6 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/cmd/sierradb/internal/cmdline"
-	"sierradb/core/route"
 	"sierradb/node"
 )
 
@@ -123,7 +122,7 @@ func TestExportAfter_ListsDeletions(t *testing.T) {
 			do(t, source, c.deletion...)
 			do(t, source, "EAPPEND", "other", "Made")
 			second := exportedAfter(t, source, first)
-			c.want.Stream, c.want.Key = "customer", route.HomeOf("customer")
+			c.want.Stream = "customer"
 			if got := deletedIn(second); !reflect.DeepEqual(got, []deletedRef{c.want}) {
 				t.Errorf("the export lists %v, want %v", got, c.want)
 			}

@@ -17,8 +17,7 @@ import (
 
 // A deletedRef says what a stream has lost: the erased event ID, the events before the event Before, or else all.
 type deletedRef struct {
-	Stream string     `json:"stream"`
-	Key    uuid.UUID  `json:"key"`
+	streamRef
 	ID     *uuid.UUID `json:"id,omitempty"`
 	Before *uuid.UUID `json:"before,omitempty"`
 	Erase  bool       `json:"erase,omitempty"` // without ID: the stream has had an erasure, and not only trims
@@ -142,12 +141,13 @@ func (f *deletionFinder) describe(ctx context.Context) (deleted []deletedRef, _ 
 			trimmed = append(trimmed, streamStart{StreamID: erased[i].StreamID})
 		} else if e.IsErased() {
 			f.gaps.note(e)
-			deleted = append(deleted, deletedRef{Stream: e.Stream, Key: e.PartitionKey, ID: &e.ID})
+			deleted = append(deleted, deletedRef{streamRef: newStreamRef(e.Stream, e.PartitionKey), ID: &e.ID})
 		}
 	}
 	kept, err := firstUnerased(ctx, f.db, trimmed)
 	for i, e := range kept {
-		ref := deletedRef{Stream: trimmed[i].ID, Key: trimmed[i].PartitionKey, Erase: f.erased[trimmed[i].StreamID]}
+		stream := trimmed[i].StreamID
+		ref := deletedRef{streamRef: newStreamRef(stream.ID, stream.PartitionKey), Erase: f.erased[stream]}
 		if e != nil {
 			ref.Before = &e.ID
 		}

@@ -2,6 +2,7 @@ package tools
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,7 +12,9 @@ import (
 
 	"github.com/google/uuid"
 
+	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/textfile"
+	"sierradb/core/route"
 	"sierradb/internal/base/wording"
 )
 
@@ -54,11 +57,30 @@ type frameEnd struct {
 	Last     *eventRef `json:"last,omitempty"` // the last event of this export or, if it has none, of an earlier one
 }
 
+// A streamRef names a stream. Like the line of an event it leaves out the default key, so that a script can rename the
+// stream.
+type streamRef struct {
+	Stream string    `json:"stream"`
+	Key    uuid.UUID `json:"key,omitzero"`
+}
+
+func newStreamRef(stream string, key uuid.UUID) streamRef {
+	if key == route.HomeOf(stream) {
+		key = uuid.Nil
+	}
+	return streamRef{stream, key}
+}
+
+func (r streamRef) key() uuid.UUID { return cmp.Or(r.Key, route.HomeOf(r.Stream)) }
+
+func (r streamRef) streamID() client.StreamID {
+	return client.StreamID{ID: r.Stream, PartitionKey: r.key()}
+}
+
 // An eventRef names an exported event.
 type eventRef struct {
-	Stream string    `json:"stream"`
-	Key    uuid.UUID `json:"key"`
-	ID     uuid.UUID `json:"id"`
+	streamRef
+	ID uuid.UUID `json:"id"`
 }
 
 // deletedPerLine is how many deletions a line lists at most.

@@ -34,8 +34,7 @@ const listedGapsMax = 10_000
 
 // A streamGap names the event that shows the last gap of a stream: an erased one, or the first after trimmed ones.
 type streamGap struct {
-	Stream  string    `json:"stream"`
-	Key     uuid.UUID `json:"key"`
+	streamRef
 	Version uint64    `json:"version"`
 	ID      uuid.UUID `json:"id"`
 	Name    string    `json:"name"`
@@ -116,7 +115,7 @@ func (f *gapFinder) note(e *client.Event) {
 		f.gaps.Count++
 	}
 	// The event shares its page's memory.
-	found := streamGap{strings.Clone(e.Stream), e.PartitionKey, e.Version, e.ID, strings.Clone(e.Name)}
+	found := streamGap{newStreamRef(strings.Clone(e.Stream), e.PartitionKey), e.Version, e.ID, strings.Clone(e.Name)}
 	switch {
 	case i >= listedGapsMax:
 	case i == len(f.gaps.Streams):
@@ -137,8 +136,8 @@ func (f *gapFinder) countUnseen(ctx context.Context, db *client.Client, total in
 	var commands [][]any
 	for _, s := range f.gaps.Streams {
 		id := route.SnapshotsOf(s.Stream)
-		if !f.knows(id, s.Key) {
-			commands = append(commands, []any{"ESVER", id, "PARTITION_KEY", s.Key.String()})
+		if !f.knows(id, s.key()) {
+			commands = append(commands, []any{"ESVER", id, "PARTITION_KEY", s.key().String()})
 		}
 	}
 	return unseen - sumOfNextNumbers(db.Pipeline(ctx, commands...))

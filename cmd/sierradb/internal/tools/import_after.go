@@ -65,7 +65,7 @@ func errNotDeleted(id uuid.UUID, stream string) error {
 func checkErased(ctx context.Context, db *client.Client, erased []deletedRef) (refusal error) {
 	commands := make([][]any, len(erased))
 	for i, d := range erased {
-		commands[i] = []any{"EGET", *d.ID, "PARTITION_KEY", d.Key}
+		commands[i] = []any{"EGET", *d.ID, "PARTITION_KEY", d.key()}
 	}
 	failed, err := doAll(ctx, db, commands, func(i int, e client.Value) {
 		if refusal == nil && !e.IsNull() && field(e, "event_name").Text() != client.ErasedName {
@@ -81,7 +81,7 @@ func checkErased(ctx context.Context, db *client.Client, erased []deletedRef) (r
 func checkTrimmed(ctx context.Context, db *client.Client, trimmed []deletedRef) error {
 	starts := make([]streamStart, len(trimmed))
 	for i, d := range trimmed {
-		starts[i].StreamID = client.StreamID{ID: d.Stream, PartitionKey: d.Key}
+		starts[i].StreamID = d.streamID()
 	}
 	heads, err := firstUnerased(ctx, db, starts)
 	if err != nil {
@@ -107,17 +107,17 @@ func isKeptBy(ctx context.Context, db *client.Client, trim deletedRef, head *cli
 	if trim.Before == nil || *trim.Before == head.ID {
 		return trim.Before != nil, nil
 	}
-	first, err := db.Do(ctx, "EGET", *trim.Before, "PARTITION_KEY", trim.Key)
+	first, err := db.Do(ctx, "EGET", *trim.Before, "PARTITION_KEY", trim.key())
 	if err != nil {
 		return false, err
 	}
 	if !first.IsNull() {
 		return uint64(field(first, "stream_version").Int) < head.Version, nil
 	}
-	return hasEvent(ctx, db, eventRef{trim.Stream, trim.Key, *trim.Before})
+	return hasEvent(ctx, db, eventRef{trim.streamRef, *trim.Before})
 }
 
 // hasEvent also finds an event that is trimmed.
 func hasEvent(ctx context.Context, db *client.Client, e eventRef) (bool, error) {
-	return hasAnyID(ctx, db, []client.NewEvent{{Stream: e.Stream, PartitionKey: e.Key, ID: e.ID, Name: "Probe"}})
+	return hasAnyID(ctx, db, []client.NewEvent{{Stream: e.Stream, PartitionKey: e.key(), ID: e.ID, Name: "Probe"}})
 }

@@ -32,7 +32,7 @@ func (c *importCall) checkIncomplete(ctx context.Context, db *client.Client, lis
 func unfilledGaps(ctx context.Context, db *client.Client, listed gapList) (gapList, error) {
 	starts := make([]streamStart, len(listed.Streams))
 	for i, s := range listed.Streams {
-		starts[i] = streamStart{client.StreamID{ID: s.Stream, PartitionKey: s.Key}, s.Version}
+		starts[i] = streamStart{s.streamID(), s.Version}
 	}
 	found, err := firstEvents(ctx, db, starts)
 	if err != nil {
@@ -55,7 +55,7 @@ func unfilledGaps(ctx context.Context, db *client.Client, listed gapList) (gapLi
 func hiddenGaps(ctx context.Context, db *client.Client, listed gapList) (gapList, error) {
 	commands := make([][]any, len(listed.Streams))
 	for i, s := range listed.Streams {
-		commands[i] = []any{"ESVER", s.Stream, "PARTITION_KEY", s.Key}
+		commands[i] = []any{"ESVER", s.Stream, "PARTITION_KEY", s.key()}
 	}
 	hidden := gapList{Count: listed.Count}
 	failed, err := doAll(ctx, db, commands, func(i int, last client.Value) {
