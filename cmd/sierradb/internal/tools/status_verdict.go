@@ -1,6 +1,8 @@
 package tools
 
 import (
+	"slices"
+
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/internal/health"
@@ -13,6 +15,10 @@ func (c *statusCall) verdict(state client.Value, digest string) string {
 	verdict := health.Judge(state, append(differences, c.moreFaults...))
 	if code, _ := c.judge(state, digest); code != cmdline.ExitOK && verdict.Grade == health.Healthy {
 		return "verdict: not settled: all buckets serve, but the conditions of --wait are not met yet"
+	}
+	// The grade stays the same in an outage, because scripts search for it.
+	if outage := health.ServiceOf(state).Outage(); outage != "" && verdict.Grade == health.Degraded {
+		verdict.Reasons = slices.Insert(verdict.Reasons, 0, "the cluster is "+outage)
 	}
 	return "verdict: " + verdict.String()
 }

@@ -11,10 +11,13 @@ import (
 	"sierradb/cmd/sierradb/internal/cmdline"
 )
 
-// bucketOf returns a bucket of ECLUSTER STATE, whose clock is trusted unless the fields say otherwise.
+// bucketOf returns a bucket of ECLUSTER STATE, with a trusted clock and one replica unless the fields say otherwise.
 func bucketOf(fields ...any) client.Value {
 	if !slices.Contains(fields, "clock") {
 		fields = append(fields, "clock", "ok")
+	}
+	if !slices.Contains(fields, "replicas") {
+		fields = append(fields, "replicas", listOf(mapOf("state", "ok", "entries_behind", 0)))
 	}
 	return mapOf(fields...)
 }
@@ -31,7 +34,8 @@ func TestStatus_Verdict(t *testing.T) {
 	plain, waiting := new(statusCall), &statusCall{wait: time.Minute}
 	for _, c := range []*statusCall{plain, waiting} {
 		f(c, bucket("state", "ok"), "healthy")
-		f(c, bucket("state", "full"), "degraded: 1 of 1 buckets out of service")
+		f(c, bucket("state", "full"), "degraded: the cluster is partly down; 1 of 1 buckets out of service")
+		f(c, bucket("state", "unavailable"), "degraded: the cluster is down; 1 of 1 buckets out of service")
 		f(c, bucket("state", "ok", "clock", "jumped"), "degraded: 1 of 1 buckets without a trusted clock")
 		f(c, bucket("state", "ok", "replicas", listOf(mapOf("state", "mending"))), "degraded: 1 of 1 buckets with a")
 		f(c, mapOf("nodes", listOf(mapOf("state", "up"), mapOf("state", "lost"))), "degraded: 1 of 2 nodes down")
@@ -156,15 +160,16 @@ func TestStatus_VerdictNamesTheNodeThatCausesIt(t *testing.T) {
 	}
 	up, well := node(3, "up", "db2:9090"), bucketOf("state", "ok")
 	f(up, bucketOf("state", "ok", "leader", 0, "replicas", listOf(replica(0, "ok"), replica(3, "read_only"))),
-		"1 of 1 buckets with a replica that can't write to its disk, on node 3 (db2)")
-	f(up, bucketOf("state", "full", "leader", 3), "1 of 1 buckets out of service for appends, led by node 3 (db2)")
+		"the cluster is partly down; 1 of 1 buckets with a replica that can't write to its disk, on node 3 (db2)")
+	f(up, bucketOf("state", "full", "leader", 3),
+		"the cluster is partly down; 1 of 1 buckets out of service for appends, led by node 3 (db2)")
 	f(up, bucketOf("state", "ok", "leader", 3, "clock", "jumped"),
 		"1 of 1 buckets without a trusted clock, led by node 3 (db2)")
 	f(up, well, "work is stalled, on node 3 (db2)",
 		"stalled", listOf(valueOf("the compaction of buckets 1, 2 on node 3 has made no progress for a minute")))
 	leaderless := listOf(replica(0, "unavailable"), replica(3, "unavailable"))
 	f(node(3, "lost", "[::1]:9090"), bucketOf("state", "unavailable", "leader", nil, "replicas", leaderless),
-		"1 of 1 buckets out of service for appends; 1 of 2 nodes down or unreachable: node 3 (::1); "+
-			"1 of 1 buckets with an unavailable replica, on node 3 (::1)")
+		"the cluster is down; 1 of 1 buckets out of service for appends; "+
+			"1 of 2 nodes down or unreachable: node 3 (::1); 1 of 1 buckets with an unavailable replica, on node 3 (::1)")
 	f(node(3, "lost", "healthy-food:9090"), well, "1 of 2 nodes down or unreachable: node 3")
 }
