@@ -301,8 +301,8 @@ const (
 	keptLast = 2
 )
 
-// thinJob deletes the points that are not needed any more. It returns nil if there are none. As many points stay as
-// Options.Undo has minutes, so no clock decides what is deleted.
+// thinJob deletes the points that are not needed any more. It returns nil if there are none. Besides the last ones,
+// one point more stays than Options.Undo has minutes, so they span that time, and no clock decides what is deleted.
 func (w *PointWriter) thinJob() *Job {
 	older := w.points[:max(len(w.points)-keptLast, 0)]
 	surplus := len(older) - int(int64(w.o.Undo)/keptEvery) - 1
