@@ -27,6 +27,8 @@ import (
 type gapList struct {
 	Count   int         `json:"count"`
 	Streams []streamGap `json:"streams"` // the first listedGapsMax
+	// Emptied is how many events the streams that are deleted entirely have had at least. No read names these streams.
+	Emptied int64 `json:"emptied,omitempty"`
 }
 
 // listedGapsMax keeps the header of a framed export at a few megabytes.
@@ -41,15 +43,19 @@ type streamGap struct {
 }
 
 // IsZero leaves an empty list out of JSON.
-func (l gapList) IsZero() bool { return l.Count == 0 }
+func (l gapList) IsZero() bool { return l.Count == 0 && l.Emptied == 0 }
 
 func (l gapList) equal(other gapList) bool {
-	return l.Count == other.Count && slices.Equal(l.Streams, other.Streams)
+	return l.Count == other.Count && l.Emptied == other.Emptied && slices.Equal(l.Streams, other.Streams)
 }
 
 // String counts the streams, and names the first ones.
 func (l gapList) String() string {
 	const examples = 20
+	emptied := "streams that are deleted entirely, which had at least " + wording.Plural(int(l.Emptied), "event")
+	if l.Count == 0 {
+		return emptied
+	}
 	var names []string
 	for _, s := range l.Streams[:min(len(l.Streams), examples)] {
 		names = append(names, strconv.Quote(s.Stream))
@@ -57,7 +63,11 @@ func (l gapList) String() string {
 	if more := l.Count - len(names); more > 0 {
 		names = append(names, fmt.Sprintf("%d not shown", more))
 	}
-	return fmt.Sprintf("%s (%s)", wording.Plural(l.Count, "stream"), strings.Join(names, ", "))
+	text := fmt.Sprintf("%s (%s)", wording.Plural(l.Count, "stream"), strings.Join(names, ", "))
+	if l.Emptied > 0 {
+		text += " and of " + emptied
+	}
+	return text
 }
 
 // A gapFinder follows the versions of all streams through a read. It knows a stream by a hash, to save memory.
@@ -66,8 +76,9 @@ type gapFinder struct {
 	next      map[uint64]uint64 // the version that continues each stream
 	index     map[uint64]int    // in gaps.Streams, or beyond its end
 	gaps      gapList
-	versions  int64 // how many events the streams have had, with deleted ones
-	continues bool  // the read begins behind an earlier export, so a stream may begin at any version
+	lengths   partitionLengths // from before the read; nil if it has a filter
+	versions  int64            // how many of these events the streams have had, with deleted ones
+	continues bool             // the read begins behind an earlier export, so a stream may begin at any version
 }
 
 func newGapFinder() *gapFinder {
@@ -85,7 +96,10 @@ func (f *gapFinder) take(e *client.Event) {
 		next = e.Version
 	}
 	f.next[stream] = e.Version + 1
-	f.versions += int64(e.Version + 1 - next)
+	f.versions += int64(e.Version - next)
+	if f.lengths.has(e) {
+		f.versions++
+	}
 	if !e.IsErased() && (e.Version == next || isSnapshot(e)) {
 		return
 	}
@@ -96,7 +110,7 @@ func (f *gapFinder) take(e *client.Event) {
 func (f *gapFinder) rewind() gapList {
 	clear(f.next)
 	f.versions = 0
-	return gapList{f.gaps.Count, slices.Clone(f.gaps.Streams)}
+	return gapList{Count: f.gaps.Count, Streams: slices.Clone(f.gaps.Streams)}
 }
 
 // knows says whether take has got an event of a stream.
@@ -125,13 +139,12 @@ func (f *gapFinder) note(e *client.Event) {
 	}
 }
 
-// countUnseen returns how many events the streams that no read shows have had at least. total is how many events the
-// store had at the start, with deleted ones, or 0 if that is not known. The snapshots of streams with gaps don't count,
-// since an erasure deletes them all.
-func (f *gapFinder) countUnseen(ctx context.Context, db *client.Client, total int64) int64 {
-	unseen := total - f.versions
+// countEmptied sets gaps.Emptied after a read. The snapshots of streams with gaps don't count, since an erasure deletes
+// them all. Nor do snapshots that were trimmed behind newer ones while the export ran.
+func (f *gapFinder) countEmptied(ctx context.Context, db *client.Client) {
+	unseen := f.lengths.sum() - f.versions
 	if unseen <= 0 {
-		return 0
+		return
 	}
 	var commands [][]any
 	for _, s := range f.gaps.Streams {
@@ -140,17 +153,55 @@ func (f *gapFinder) countUnseen(ctx context.Context, db *client.Client, total in
 			commands = append(commands, []any{"ESVER", id, "PARTITION_KEY", s.key().String()})
 		}
 	}
-	return unseen - sumOfNextNumbers(db.Pipeline(ctx, commands...))
-}
-
-// sumOfNextNumbers counts the events that some replies to ESVER or EPSEQ stand for. It passes over errors.
-func sumOfNextNumbers(replies []client.Reply) (events int64) {
-	for _, r := range replies {
-		if r.Err == nil && !r.Value.IsNull() {
-			events += r.Value.Int + 1
+	for _, r := range db.Pipeline(ctx, commands...) {
+		unseen -= nextNumber(r)
+	}
+	for s, err := range db.Streams(ctx, "") {
+		if err != nil || unseen <= 0 {
+			break
+		}
+		if deletion.IsSnapshots(s.ID) && !f.knows(s.ID, s.PartitionKey) {
+			unseen -= int64(s.Version) + 1
 		}
 	}
+	f.gaps.Emptied = max(unseen, 0)
+}
+
+// partitionLengths says how many events each partition has had, with deleted ones, as far as that can be told.
+type partitionLengths []int64
+
+func askPartitionLengths(ctx context.Context, db *client.Client) (lengths partitionLengths) {
+	node, err := db.Hello(ctx)
+	if err != nil {
+		return nil
+	}
+	var commands [][]any
+	for p := range node.Partitions {
+		commands = append(commands, []any{"EPSEQ", p})
+	}
+	for _, r := range db.Pipeline(ctx, commands...) {
+		lengths = append(lengths, nextNumber(r))
+	}
+	return lengths
+}
+
+func (l partitionLengths) has(e *client.Event) bool {
+	return int(e.Partition) < len(l) && int64(e.Sequence) < l[e.Partition]
+}
+
+func (l partitionLengths) sum() (events int64) {
+	for _, length := range l {
+		events += length
+	}
 	return events
+}
+
+// nextNumber counts the events that a reply to ESVER or EPSEQ stands for. It passes over an error.
+func nextNumber(r client.Reply) int64 {
+	if r.Err != nil || r.Value.IsNull() {
+		return 0
+	}
+	return r.Value.Int + 1
 }
 
 // isSnapshot reports whether an event is the snapshot of an aggregate, or the notice that follows an erasure of such

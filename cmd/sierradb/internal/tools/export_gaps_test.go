@@ -1,11 +1,13 @@
 package tools
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/google/uuid"
@@ -99,8 +101,54 @@ func TestExport_GapsThatOnlyWarn(t *testing.T) {
 		do(t, source, "ETRIM", stream, "MAXLEN", 1)
 		f("")
 	}
+}
+
+// The target would take such a stream for a new one.
+func TestImport_RefusesStreamsThatAreDeletedEntirely(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const emptied = "streams that are deleted entirely, which had at least 3 events"
+	source, target := servingCustomer(t), serving(t, node.Options{Buckets: 1})
+	do(t, source, "EAPPEND", "other", "Made")
 	do(t, source, "ETRIM", "customer", "MAXLEN", 0)
-	f("deleted entirely, which had at least 3 events")
+	file := []string{wantStderr(t, cmdline.ExitOK, emptied, "export", "-a", source)}
+	importLines(t, target, file, cmdline.ExitError, emptied)
+	importLines(t, target, file, cmdline.ExitOK, "1 event appended", "--accept-gaps")
+}
+
+func TestImport_AcceptsSnapshotsThatWereReplacedDuringTheExport(t *testing.T) {
+	t.Chdir(t.TempDir())
+	source, target := servingCustomer(t), serving(t, node.Options{Buckets: 1})
+	do(t, source, "EAPPEND", "snapshot-{customer}", "Snapshot")
+	out := hookedWriter{afterFirstLine: func() {
+		do(t, source, "EAPPEND", "snapshot-{customer}", "Snapshot")
+		do(t, source, "ETRIM", "snapshot-{customer}", "MAXLEN", 1)
+	}}
+	if code := Run([]string{"export", "-a", source}, &out, t.Output()); code != cmdline.ExitOK {
+		t.Fatalf("the exit code is %d", code)
+	}
+	importLines(t, target, []string{out.text.String()}, cmdline.ExitOK, "3 events appended")
+}
+
+func TestExport_NewEventsAreNoDeletedOnes(t *testing.T) {
+	t.Chdir(t.TempDir())
+	source := servingCustomer(t)
+	db := clientAt(t, source)
+	ctx, stop := context.WithCancel(t.Context())
+	var writers sync.WaitGroup
+	defer writers.Wait()
+	defer stop()
+	for range 4 {
+		writers.Go(func() {
+			for ctx.Err() == nil {
+				db.Do(ctx, "EAPPEND", "customer", "Moved")
+			}
+		})
+	}
+	for range 10 {
+		if got := runTool("export", "-a", source); got.stderr != "" {
+			t.Fatalf("got the warnings %q", got.stderr)
+		}
+	}
 }
 
 func TestExport_ErasedSnapshotsAreNoStream(t *testing.T) {

@@ -38,7 +38,7 @@ func unfilledGaps(ctx context.Context, db *client.Client, listed gapList) (gapLi
 	if err != nil {
 		return gapList{}, fmt.Errorf("look at the streams of which the export lacks events: %w", err)
 	}
-	unfilled := gapList{Count: listed.Count}
+	unfilled := gapList{Count: listed.Count, Emptied: listed.Emptied}
 	for i, s := range listed.Streams {
 		if e := found[i]; e != nil && e.Version == s.Version && e.ID == s.ID {
 			unfilled.Count--
