@@ -1,7 +1,6 @@
 package client
 
 import (
-	"crypto/tls"
 	"iter"
 	"net"
 	"reflect"
@@ -52,34 +51,6 @@ func innerConnection(v reflect.Value) reflect.Value {
 	return reflect.ValueOf(*(*net.Conn)(field.Addr().UnsafePointer()))
 }
 
-// silenceMax is how long the peer of a database's socket may acknowledge nothing.
-const silenceMax = 20 * time.Second
-
-// limitSilence has the operating system close a socket whose peer is gone. That also works for a pool with only one
-// connection, which leaves none for a probe. The server's system answers however slow a statement is.
-func limitSilence(socket net.Conn) {
-	tcp, ok := tcpOf(socket)
-	if !ok {
-		return
-	}
-	const probes = 3
-	const interval = silenceMax / (probes + 1)
-	_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: interval, Interval: interval, Count: probes})
-	limitRetransmissions(tcp, silenceMax)
-}
-
-// liftWriteLimit prepares a socket for the other users of its pool. The limit would also end their large writes to a
-// healthy server that reads nothing for so long, as while it waits for a lock. Keepalive has no such effect, and stays.
-func liftWriteLimit(socket net.Conn) {
-	if tcp, ok := tcpOf(socket); ok {
-		limitRetransmissions(tcp, 0)
-	}
-}
-
-func tcpOf(socket net.Conn) (*net.TCPConn, bool) {
-	if encrypted, ok := socket.(*tls.Conn); ok {
-		socket = encrypted.NetConn()
-	}
-	tcp, ok := socket.(*net.TCPConn)
-	return tcp, ok
-}
+// A socketPatience says how often the socket of a slow transaction is examined, and how long its peer may acknowledge
+// nothing.
+type socketPatience struct{ lookEvery, silenceMax time.Duration }

@@ -2,10 +2,7 @@
 
 package client
 
-import (
-	"net"
-	"time"
-)
+import "net"
 
-// limitRetransmissions leaves that limit to the system.
-func limitRetransmissions(*net.TCPConn, time.Duration) {}
+// watchSocket leaves it to the system to notice a peer that is gone.
+func watchSocket(net.Conn, socketPatience) (stop func()) { return func() {} }

@@ -25,6 +25,8 @@ const (
 	probeEvery = 3 * time.Second
 	// lockTimeout is how long a transaction may take until it has its advisory lock, for which nothing else competes.
 	lockTimeout = 15 * time.Second
+	// silenceMax is how long the peer of a transaction's socket may acknowledge nothing.
+	silenceMax = 15 * time.Second
 )
 
 var (
@@ -89,13 +91,14 @@ type transactionWatch struct {
 	// untilLocked interrupts a transaction that does not get its lock. It needs no other connection.
 	untilLocked *time.Timer
 
-	mu     sync.Mutex // guards the field below
-	socket net.Conn   // nil unless the transaction has a connection whose driver shows it
+	mu            sync.Mutex // guards the fields below
+	socket        net.Conn   // nil unless the transaction has a connection whose driver shows it
+	unwatchSocket func()
 }
 
 // watch returns the watch for the next transaction, which does nothing for another database than PostgreSQL.
 func (d *watchedDatabase) watch(ctx context.Context, isPostgres bool) *transactionWatch {
-	w := &transactionWatch{db: d, lockKey: rand.Int64(), stop: func() {}}
+	w := &transactionWatch{db: d, lockKey: rand.Int64(), stop: func() {}, unwatchSocket: func() {}}
 	w.ctx, w.cancel = context.WithCancelCause(ctx)
 	if isPostgres {
 		probing, stop := context.WithCancel(context.WithoutCancel(ctx)) // a driver may not notice the end of ctx
@@ -128,8 +131,8 @@ func (w *transactionWatch) begin() (sqlTransaction, error) {
 func (w *transactionWatch) setSocket(socket net.Conn) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	liftWriteLimit(w.socket)
-	limitSilence(socket)
+	w.unwatchSocket()
+	w.unwatchSocket = watchSocket(socket, socketPatience{probeEvery, silenceMax})
 	w.socket = socket
 }
 
