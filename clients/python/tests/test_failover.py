@@ -15,7 +15,7 @@ import pytest
 from servers import wait_for
 from sierradb import IGNORE, _keepalive
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="needs TCP_USER_TIMEOUT and socket filters")
+pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="needs TCP_INFO and socket filters")
 
 SO_ATTACH_FILTER = 26
 DROP_ALL = ctypes.create_string_buffer(struct.pack("HBBI", 6, 0, 0, 0))  # one instruction, which returns 0
@@ -28,13 +28,16 @@ class Remote(sqlite3.Connection):
         with socket.create_server(("127.0.0.1", 0)) as listener:
             self.wire = socket.create_connection(listener.getsockname())
             self.peer, _ = listener.accept()
+        self.reads = threading.Event()  # after a "!"
         threading.Thread(target=self.echo, daemon=True).start()
         return self
 
     def echo(self):
         with suppress(OSError):
-            while byte := self.peer.recv(1):
-                self.peer.send(byte)
+            while received := self.peer.recv(1 << 16):
+                if received.startswith(b"!"):
+                    self.reads.wait()
+                self.peer.send(b"?" * received.count(b"?"))
 
     def fall_silent(self):
         """The kernel then neither acknowledges nor resets anything."""
@@ -45,7 +48,8 @@ class Remote(sqlite3.Connection):
 
     def cursor(self):
         self.wire.send(b"?")
-        self.wire.recv(1)
+        if not self.wire.recv(1):
+            raise ConnectionError
         return super().cursor()
 
 
@@ -78,8 +82,8 @@ class Pool:
 
 @pytest.fixture
 def pool(database, monkeypatch):
-    monkeypatch.setattr(_keepalive, "SILENCE_MAX", 200)
-    monkeypatch.setattr(_keepalive, "BRIEF_SILENCE_MAX", 100)
+    monkeypatch.setattr(_keepalive, "SILENCE_MAX", 0.2)
+    monkeypatch.setattr(_keepalive, "LOOK_EVERY", 0.02)
     pool = Pool(database)
     yield pool
     for sql in pool.all:
@@ -118,9 +122,41 @@ def test_a_wait_gets_past_all_dead_connections(db, pool, call, caplog):
     assert (len(pool.all), caplog.text.count("has lost a connection")) == (4, 1)
 
 
-def test_a_timeout_of_the_program_stays(db, pool):
-    own, other = (sql.wire for sql in pool.all[:2])
-    own.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, 60_000)
-    for _ in range(2):
-        db.read_model("m", pool.connection, print, prefix="none-", on_forgotten=IGNORE).lag()
-    assert [wire.getsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT) for wire in (own, other)] == [60_000, 200]
+def test_a_pool_gets_past_its_test_of_dead_connections(db, pool):
+    def tested():
+        while pool.idle:
+            with suppress(OSError), pool.connection() as sql:
+                sql.cursor()
+                break
+        return pool.connection()
+
+    model = db.read_model("m", tested, print, prefix="none-", on_forgotten=IGNORE)
+    for _ in range(3):
+        model.lag()
+    pool.fail_over()
+    assert (model.lag(), len(pool.all)) == (0, 4)
+
+
+def options_of(pool):
+    tcp = socket.TCP_USER_TIMEOUT, socket.TCP_KEEPIDLE, socket.TCP_KEEPINTVL, socket.TCP_KEEPCNT
+    options = [(socket.SOL_SOCKET, socket.SO_KEEPALIVE), *((socket.IPPROTO_TCP, name) for name in tcp)]
+    return [[sql.wire.getsockopt(*option) for option in options] for sql in pool.all]
+
+
+def test_a_large_write_outlasts_a_server_that_reads_nothing(db, pool):
+    """PostgreSQL does so while it waits for a lock."""
+    stream, errors, before = uuid4().hex, [], options_of(pool)
+
+    def apply(sql, _):
+        sql.wire.settimeout(1)
+        try:
+            sql.wire.sendall(b"!" * (1 << 26))
+        except OSError as e:
+            errors.append(e.errno)
+        sql.reads.set()
+        sql.wire.settimeout(None)
+
+    db.append(stream, "One")
+    db.read_model("m", pool.connection, apply, prefix=stream, on_forgotten=IGNORE).catch_up()
+    assert errors == [None]  # that of the timeout above
+    wait_for(lambda: options_of(pool) == before)

@@ -585,14 +585,12 @@ class SierraDB:
         PostgreSQL ends a transaction that is idle for `idle_timeout`, as that of a frozen instance is.
 
         The model stops with `IncompleteHistory` if events of its prefixes were trimmed before it has read them, unless
-        `allow_deleted`. A migration must create its table of checkpoints: see `CHECKPOINT_TABLE_SQL`. On the sockets
-        of its connections, it sets keepalive and a TCP_USER_TIMEOUT of 10 seconds, so that it outlasts a failover.
+        `allow_deleted`. A migration must create its table of checkpoints: see `CHECKPOINT_TABLE_SQL`.
 
         `exhaustive=True` and `create_table=False` have no effect.
 
         The filter must leave room for one more item within the server's limits, because the runner adds one for the
-        notice of `forget`. If a pool tests a connection before it lends it, also put `tcp_user_timeout=10000` into the
-        database's URL."""
+        notice of `forget`."""
         refuse_unsafe("exhaustive", exhaustive, True, "add the case ignore_others() to the projection")
         refuse_unsafe("create_table", create_table, False, "let a migration run CHECKPOINT_TABLE_SQL")
         query = query_of(self._commands.strictness, prefix, events, query, strict)

@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 from ._events import Duration, SierraError, seconds, without_data
 from ._forks import ForkGuard
-from ._keepalive import is_connected
+from ._keepalive import is_connected, is_shut_down
 from ._sessions import Session, borrow, check_connect, result_of, serves_any_thread
 from ._strict import log
 from ._write_check import WriteCheck
@@ -69,13 +69,13 @@ class Checkpoint:
         while True:
             is_lost = False
             try:
-                async with self.borrow(is_brief=True) as session:
+                async with self.borrow() as session:
                     on_borrowed()
                     was_connected = is_connected(session.driver)
                     try:
                         return (await self.read(session, self.table)).position
                     except Exception:
-                        is_lost = was_connected and not is_connected(session.driver)
+                        is_lost = was_connected and (is_shut_down(session.driver) or not is_connected(session.driver))
                         raise
             except Exception:
                 lost += 1
@@ -186,7 +186,7 @@ class RunCheckpoint:
         )
 
     async def _read(self) -> _Stored:
-        async with self._session(is_brief=True) as session:
+        async with self._session() as session:
             return await self._row.read(session, self._table)
 
     async def swap(self, old: str, new: str, work: Callable[[Session], Awaitable[None]], watched: int = 0) -> bool:
@@ -275,9 +275,9 @@ class RunCheckpoint:
         return f"{self._update(new)} AND position = '{old}'"
 
     @asynccontextmanager
-    async def _session(self, is_brief: bool = False) -> AsyncIterator[Session]:
+    async def _session(self) -> AsyncIterator[Session]:
         with self._forks.borrowing:
-            async with self._row.borrow(is_brief) as session:
+            async with self._row.borrow() as session:
                 if not self._is_lent_in_transaction and await session.has_callers_work():
                     raise RuntimeError("the application has an open transaction on the runner's connection")
                 session.take_over()

@@ -65,9 +65,10 @@ class ReadModel(_Instance):
     The model does not run in a forked child, where the copies of its psycopg connections don't work either.
 
     Give a pool of psycopg a `check`, or it lends broken connections after a restart of PostgreSQL, so that `wait` and
-    `lag` fail. To notice a failover, the model relies on the time limits of TCP. So it keeps waiting behind a proxy
-    that acknowledges its packets, and may wait long on other systems than Linux. If the pool tests a connection before
-    it lends it, put `tcp_user_timeout=10000` into the database's URL."""
+    `lag` fail. To outlast a failover, a model that waits for its database ends the connections that read models have
+    used, once their packets have got no acknowledgement for 10 seconds. So it keeps waiting behind a proxy that
+    acknowledges them, and while the pool tests a dead connection that no model has used. It may also wait long on other
+    systems than Linux."""
 
     def __init__(self, model: Model) -> None:
         super().__init__(model)

@@ -58,10 +58,11 @@ def serves_any_thread(connect: Any) -> bool:
 
 
 @asynccontextmanager
-async def borrow(connect: Callable[[], Any], awaits: bool, is_brief: bool = False) -> AsyncIterator["Session"]:
+async def borrow(connect: Callable[[], Any], awaits: bool) -> AsyncIterator["Session"]:
     """Rolls back what the block has not committed, before a pool can commit it. A transaction that was open before
-    stays as it is, unless the block calls `take_over`. A loan `is_brief` if it only reads the checkpoint."""
+    stays as it is, unless the block calls `take_over`."""
     async with AsyncExitStack() as stack:
+        stack.enter_context(_keepalive.watch.loan())
         if awaits:
             stack.enter_context(keeping_cancellation())
         connection, is_lent = await _enter(connect(), awaits, stack)
@@ -80,9 +81,7 @@ async def borrow(connect: Callable[[], Any], awaits: bool, is_brief: bool = Fals
         stack.push_async_callback(session.rollback)
         await session.connect()
         note_borrowed(session.driver)
-        if is_brief:
-            stack.callback(_keepalive.limit_silence, session.driver, _keepalive.SILENCE_MAX)
-        _keepalive.limit_silence(session.driver, _keepalive.BRIEF_SILENCE_MAX if is_brief else _keepalive.SILENCE_MAX)
+        _keepalive.watch.add(session.driver)
         yield session
 
 
