@@ -22,6 +22,7 @@ type Aggregate[S any] struct {
 	Snapshots Snapshots
 	// TrustSnapshots lets loads use a snapshot that the client of another language has marked as inexact, because a part
 	// of the state came back changed. If that part affects a result, loads are wrong. This client marks no snapshot.
+	// If events are deleted, a load also uses a snapshot that lacks a field of the state, which then is zero.
 	//
 	// If the option was a mistake, remove it and change the revision, because later snapshots were computed from a wrong
 	// state.
@@ -174,6 +175,9 @@ func (a *Aggregate[S]) load(ctx context.Context, c *Client, s StreamID, decides 
 		stored.snapshot = snapshot[S]{}
 	}
 	f, err := a.fold(ctx, c, s, stored.snapshot, until)
+	if stored.flaw != "" && a.TrustSnapshots && errors.Is(err, ErrIncompleteHistory) {
+		f, err = a.fold(ctx, c, s, snapshot[S]{state: stored.state, last: stored.last}, until)
+	}
 	if errors.Is(err, errAnchorGone) {
 		f, err = a.fold(ctx, c, s, snapshot[S]{}, until)
 	}
@@ -216,15 +220,17 @@ type folded[S any] struct {
 	next  uint64 // the version of the stream's next event
 }
 
+// fold begins at a snapshot, unless that has a flaw.
 func (a *Aggregate[S]) fold(
 	ctx context.Context, c *Client, s StreamID, from snapshot[S], until uint64,
 ) (f folded[S], err error) {
 	f.state = from.state
-	if from.last == nil {
-		f.state = a.initial()
+	after := from.last
+	if after == nil || from.flaw != "" {
+		f.state, after = a.initial(), nil
 	}
 	var last Event
-	f.next, err = c.visitHistory(ctx, s, from.last, until, historyVisitor{
+	f.next, err = c.visitHistory(ctx, s, after, until, historyVisitor{
 		onEvent: func(e Event) (err error) {
 			f.count++
 			last = e
@@ -238,10 +244,15 @@ func (a *Aggregate[S]) fold(
 			return err
 		},
 		onDeleted: func(what string) error {
+			const remedy = "give the aggregate AllowDeleted"
+			if from.flaw != "" && (a.TrustSnapshots || !a.AllowDeleted) {
+				return incompleteHistory(what+", and their snapshot "+from.flaw,
+					remedy+". If the snapshot is right, give it TrustSnapshots instead")
+			}
 			if a.AllowDeleted {
 				return nil
 			}
-			return incompleteHistory(what, "give the aggregate AllowDeleted")
+			return incompleteHistory(what, remedy)
 		},
 	})
 	if f.count > 0 && !last.IsErased() {

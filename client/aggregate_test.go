@@ -266,7 +266,11 @@ func TestLoad_UsesNoSnapshotThatLacksAField(t *testing.T) {
 	_, err = db.TrimBefore(ctx, stream, 1)
 	noError(t, err)
 	_, err = client.Load(ctx, db, stream, newer)
-	wantError(t, err, client.ErrIncompleteHistory, "AllowDeleted")
+	wantError(t, err, client.ErrIncompleteHistory, "give it TrustSnapshots")
+	newer.TrustSnapshots = true
+	if got, err := client.Load(ctx, db, stream, newer); err != nil || got.State.Last.Name != "B" {
+		t.Errorf("Load() = %+v, %v, want the state of the snapshot", got, err)
+	}
 }
 
 func TestLoad_PassesOverASnapshotThatItCannotReadWhole(t *testing.T) {

@@ -31,6 +31,7 @@ type Snapshots struct {
 type snapshot[S any] struct {
 	state S
 	last  *anchor // nil: there is no snapshot
+	flaw  string  // why a load prefers the events, as in "is inexact"
 }
 
 // lastSnapshot is the end of a stream of snapshots.
@@ -137,11 +138,12 @@ func decodeSnapshot[S any](c *Client, e *Event, stream string, ignored []string,
 			revision, strings.Join(lacking, ", ")))
 		return snapshot[S]{}
 	}
+	flaw := ""
 	if part := about.text("inexact"); part != "" && !isTrusted {
 		c.logOnce(snapshotUnreadable, fmt.Sprintf("the writer of a snapshot of %q has marked it as inexact; correct %s in "+
 			"that program, and change the revision. Or set the aggregate's TrustSnapshots, which makes loads wrong if that "+
 			"part affects a result", revision, part))
-		return snapshot[S]{}
+		flaw = "is inexact"
 	}
 	state, err := decodeState[S](e.Payload)
 	if err == nil {
@@ -155,9 +157,9 @@ func decodeSnapshot[S any](c *Client, e *Event, stream string, ignored []string,
 	if encoded, err := json.Marshal(&state); err == nil && !jsondata.HasAllFields(e.Payload, encoded) {
 		c.logOnce(snapshotUnreadable, fmt.Sprintf("a snapshot lacks a field of the state of %q; change the revision",
 			revision))
-		return snapshot[S]{}
+		flaw = "lacks a field"
 	}
-	return snapshot[S]{state, &anchor{version, about.text("id")}}
+	return snapshot[S]{state, &anchor{version, about.text("id")}, flaw}
 }
 
 // write only warns of a failure. A wrong version is none: another client has just written a snapshot.

@@ -264,11 +264,10 @@ def test_a_snapshot_that_lacks_a_key_is_not_used(db, address, stream, caplog):
         assert later.load(stream, newer).state == {"last": {"count": 2}}
         assert "a snapshot lacks a field" in caplog.text
         db.trim(stream, keep=1)
-        with pytest.raises(IncompleteHistory):
+        with pytest.raises(IncompleteHistory, match=r"lacks a field.*trust_snapshots=True"):
             later.load(stream, newer)
         trusting = counting({"last": {"count": 0}}, lambda state, _: state, trust_snapshots=True)
-        with pytest.raises(IncompleteHistory, match="lacks a field"):
-            later.load(stream, trusting, strict=False)  # the aggregates stand for releases
+        assert later.load(stream, trusting, strict=False) == ({"last": {}}, 1)  # the aggregates stand for releases
 
 
 def test_a_key_that_evolve_removes_costs_one_read_of_the_stream(db, stream, caplog):

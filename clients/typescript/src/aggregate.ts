@@ -63,8 +63,9 @@ export type AggregateOptions<State, E extends Events = Events> = {
    * change, because loads would otherwise give wrong states.
    *
    * If the option was a mistake, remove it and change the revision, because later snapshots were computed from a wrong
-   * state. The option overrides only the mark: a state whose copy is unequal still gets no snapshot, and a snapshot
-   * that lacks a field or does not fit the codec is still passed over.
+   * state. If events are deleted, the option also lets a load use a snapshot that lacks a field of `initial`, and the
+   * state then lacks that field. A state whose copy is unequal still gets no snapshot, and one that does not fit the
+   * codec is passed over.
    */
   trustSnapshots?: boolean | undefined;
 };
@@ -208,9 +209,6 @@ export async function load<State, E extends Events>(
   return { state, version: version < 0 ? undefined : version };
 }
 
-const lackingRemedy = '. Their snapshot lacks a field of the initial state: to load the stream from it, leave that ' +
-  'field out of the initial state, and let evolve add it';
-
 /**
  * Replaces a snapshot that is inexact, or lacks a field of the initial state, by the state that its events give. If
  * that state lacks the field, too, `evolve` has removed it, and the client trusts such snapshots from then on.
@@ -224,8 +222,14 @@ async function completed<State, E extends Events>(
   const isDoubtful = () => lackingIn(snapshot.state).some((field) => !mistakes.removedFields.has(field));
   if (snapshot.inexact && !aggregate.trustSnapshots) warnOfInexact(mistakes, snapshot.inexact, revision);
   else if (!isDoubtful()) return snapshot;
-  const remedy = isDoubtful() ? lackingRemedy : undefined;
-  const whole = await fold(connection, source, aggregate, snapshot.last.version, undefined, remedy);
+  const flaw = isDoubtful() ? 'lacks a field' : 'is inexact';
+  let whole: Folded<State> | undefined;
+  try {
+    whole = await fold(connection, source, aggregate, snapshot.last.version, undefined, flaw);
+  } catch (e) {
+    if (e instanceof IncompleteHistory && aggregate.trustSnapshots) return snapshot;
+    throw e;
+  }
   if (mistakes.removedFields.size >= revisionsMax) mistakes.removedFields.clear();
   for (const field of whole?.isComplete ? lackingIn(whole.state) : []) mistakes.removedFields.add(field);
   if (isDoubtful()) {
@@ -238,9 +242,12 @@ async function completed<State, E extends Events>(
 /** `count` events were read. `last` is the last of them, unless it is erased: no load would take a snapshot of that. */
 type Folded<State> = { state: State; version: number; count: number; last: Anchor | undefined; isComplete: boolean };
 
-/** The result is undefined if the last event of the snapshot is no longer stored. */
+/**
+ * The result is undefined if the last event of the snapshot is no longer stored. `flaw` is that of a snapshot which the
+ * events are to replace.
+ */
 async function fold<State, E extends Events>(
-  connection: Connection, source: Source, aggregate: Aggregate<State, E>, until: number, snapshot?: Snapshot, furtherRemedy = '',
+  connection: Connection, source: Source, aggregate: Aggregate<State, E>, until: number, snapshot?: Snapshot, flaw = '',
 ): Promise<Folded<State> | undefined> {
   let state = snapshot ? (snapshot.state as State) : aggregate.initial();
   let count = 0;
@@ -257,7 +264,12 @@ async function fold<State, E extends Events>(
     }
   };
   const onDeleted = (what: string) => {
-    if (!aggregate.allowDeleted) throw new IncompleteHistory(what, `give the aggregate allowDeleted: true${furtherRemedy}`);
+    const remedy = 'give the aggregate allowDeleted: true';
+    if (flaw && (aggregate.trustSnapshots || !aggregate.allowDeleted)) {
+      const trust = 'If the snapshot is right, give it trustSnapshots: true instead';
+      throw new IncompleteHistory(`${what}, and their snapshot ${flaw}`, `${remedy}. ${trust}`);
+    }
+    if (!aggregate.allowDeleted) throw new IncompleteHistory(what, remedy);
     isComplete = false;
   };
   const version = await visitHistory(connection, source, { onEvent, onDeleted }, snapshot?.last, until);

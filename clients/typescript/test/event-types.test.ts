@@ -234,11 +234,9 @@ test('with a server', async (suite) => {
     assert.deepEqual((await later.load('k', newer)).state, { last: { count: 2 } });
     assert.match(warnings.join(), /^a snapshot lacks a field/);
     await db.trim('k', { keep: 1 });
-    await assert.rejects(later.load('k', newer), { code: 'INCOMPLETE' });
+    await assert.rejects(later.load('k', newer), { code: 'INCOMPLETE', message: /lacks a field.*trustSnapshots/ });
     const trusting = new Aggregate({ initial: newer.initial(), evolve: newer.evolve, snapshot, trustSnapshots: true });
-    await assert.rejects(later.load('k', trusting), { code: 'INCOMPLETE', message: /lacks a field/ });
-    const remedied = new Aggregate({ initial: { last: {} }, evolve: (state) => state, snapshot });
-    assert.deepEqual((await later.load('k', remedied, { strict: false })).state, { last: {} });
+    assert.deepEqual(await later.load('k', trusting), { state: { last: {} }, version: 1 });
   });
 
   await suite.test('a field that evolve sets to undefined counts as removed', async (t) => {

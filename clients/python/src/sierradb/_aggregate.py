@@ -63,9 +63,9 @@ class Aggregate(Generic[State]):
     loaded without their snapshots.
 
     With `trust_snapshots`, a change that does affect a result makes loads wrong without a warning. If that option was a
-    mistake, remove it and change the revision, because later snapshots were computed from a wrong state. The option
-    overrides only the mark: a state whose copy is unequal still gets no snapshot, and a snapshot that lacks a field or
-    does not fit the codec is still passed over."""
+    mistake, remove it and change the revision, because later snapshots were computed from a wrong state. If events are
+    deleted, the option also lets a load use a snapshot that lacks a key of `initial`, and the state then lacks that
+    key. A state whose copy is unequal still gets no snapshot, and one that does not fit the codec is passed over."""
 
     def __init__(
         self,
@@ -228,18 +228,19 @@ def _completed(
         return snapshot
 
     def miss(what: str) -> None:
-        if aggregate._allow_deleted:
-            return
-        if lacking <= removed:
-            flaw, remedy = "is inexact", "If the snapshot is right, give it trust_snapshots=True"
-        else:
-            flaw, remedy = "lacks a field", "Otherwise leave that field out of the initial state, and let evolve add it"
-        raise IncompleteHistory(
-            f"{what}, and their snapshot {flaw}", f"give the aggregate allow_deleted=True. {remedy}"
-        )
+        if aggregate._trusts or not aggregate._allow_deleted:
+            raise IncompleteHistory(
+                f"{what}, and their snapshot {'is inexact' if lacking <= removed else 'lacks a field'}",
+                "give the aggregate allow_deleted=True. If the snapshot is right, give it trust_snapshots=True instead",
+            )
 
     whole = _Fold(aggregate, aggregate._initial())
-    yield from visit(commands, stream, key, whole.add, miss, None, snapshot.last.version)
+    try:
+        yield from visit(commands, stream, key, whole.add, miss, None, snapshot.last.version)
+    except IncompleteHistory:
+        if aggregate._trusts:
+            return snapshot
+        raise
     if len(removed) >= RECENT:
         removed.clear()
     removed |= lacking_fields(whole.state, aggregate._model, revision)

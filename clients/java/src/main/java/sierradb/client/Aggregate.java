@@ -107,7 +107,8 @@ public final class Aggregate<S> {
     /**
      * Lets loads use a snapshot that is marked as inexact, and ends that warning. Call it only if the part of the state
      * that the warning names affects no result, such as the order of a set that nothing iterates. Otherwise loads are
-     * wrong. A snapshot that lacks a field or does not fit is treated as without this call.
+     * wrong. If events are deleted, a load also uses a snapshot that lacks a field, which then has the value that the
+     * codec gives it. A snapshot that the codec refuses is still passed over.
      *
      * <p>If this call was a mistake, remove it and change the revision, because later snapshots were computed from a
      * wrong state.
@@ -195,10 +196,14 @@ public final class Aggregate<S> {
         Fold fold = new Fold();
         History history = new History(pool, stream, until, allowsDeleted, fold::add);
         fold.state = snapshot == null ? null : snapshot.state();
-        if (snapshot == null || !snapshot.isExact() || !history.visitAfter(snapshot.last())) {
+        String flaw = snapshot == null ? "" : snapshot.flaw();
+        if (!flaw.isEmpty() && trustsSnapshots && !History.isComplete(pool, stream, snapshot.last().version())) {
+            flaw = "";
+        }
+        if (snapshot == null || !flaw.isEmpty() || !history.visitAfter(snapshot.last())) {
             fold.state = initial.function().get();
             fold.unused = snapshot == null ? null : snapshot.last();
-            history.visitAll();
+            history.visitAllInsteadOf(trustsSnapshots ? "" : flaw);
             checkUnshared(fold);
         }
         // No load would take a snapshot whose last event is erased.

@@ -22,6 +22,7 @@ final class History {
     private final boolean allowsDeleted;
     private final Consumer<Event> onEvent;
     private long next;
+    private String snapshotFlaw = "";
 
     /** If deleted events are allowed, onEvent also gets the erased ones. */
     History(Pool pool, StreamId stream, long until, boolean allowsDeleted, Consumer<Event> onEvent) {
@@ -30,6 +31,22 @@ final class History {
         this.until = until;
         this.allowsDeleted = allowsDeleted;
         this.onEvent = onEvent;
+    }
+
+    /** Returns whether no event up to a version is deleted. */
+    static boolean isComplete(Pool pool, StreamId stream, long until) {
+        try {
+            new History(pool, stream, until, false, e -> { }).visitAll();
+            return true;
+        } catch (IncompleteHistoryException e) {
+            return false;
+        }
+    }
+
+    /** Visits all events. An error for deleted ones names the flaw of their snapshot, unless that is empty. */
+    void visitAllInsteadOf(String flaw) {
+        snapshotFlaw = flaw;
+        visitAll();
     }
 
     void visitAll() {
@@ -90,6 +107,10 @@ final class History {
     }
 
     private void checkAllowed(String deleted) {
+        if (!allowsDeleted && !snapshotFlaw.isEmpty()) {
+            throw new IncompleteHistoryException(deleted + ", and their snapshot " + snapshotFlaw,
+                    "call allowDeleted() on the aggregate. If the snapshot is right, call trustSnapshots() instead");
+        }
         if (!allowsDeleted) {
             throw new IncompleteHistoryException(deleted, "call allowDeleted() on the aggregate, or "
                     + DecisionSettings.ALLOWING);

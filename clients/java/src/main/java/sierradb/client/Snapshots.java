@@ -32,11 +32,11 @@ final class Snapshots<S> {
     private static final Set<String> UNREADABLE = Set.of(NOPERM, INVALIDARG, READERR);
 
     /**
-     * A state, and the last event in it. A load does not use one that is not exact.
+     * A state, and the last event in it. A load prefers the events to one with a flaw, such as "is inexact".
      *
      * @param <S> the type of the state
      */
-    record Snapshot<S>(S state, History.Anchor last, boolean isExact) {
+    record Snapshot<S>(S state, History.Anchor last, String flaw) {
     }
 
     private final Pool pool;
@@ -177,10 +177,11 @@ final class Snapshots<S> {
             History.Anchor last = new History.Anchor((long) version, Json.text(fields, "id"));
             S state = new StoredFields<>(settings.codec(), field -> false, Set.of()).decode(e.text());
             if (!Json.hasAllFields(e.text(), settings.codec().encode(state))) {
-                throw new Codec.MisfitException("it lacks a field of the state: change the revision");
+                unreadable(new Codec.MisfitException("it lacks a field of the state: change the revision"));
+                return Optional.of(new Snapshot<>(state, last, "lacks a field"));
             }
             boolean isExact = checkExact(Json.text(fields, "inexact")) && checkExact(settings.inexact());
-            return Optional.of(new Snapshot<>(state, last, isExact));
+            return Optional.of(new Snapshot<>(state, last, isExact ? "" : "is inexact"));
         } catch (StoredFields.LossException loss) {
             return unreadable(new Codec.MisfitException("it has a field that the state does not read, or gives another "
                     + "state each time: change the revision"));

@@ -138,15 +138,21 @@ class DeploymentTest extends WithServer {
     @Test
     void aSnapshotThatLacksAFieldIsReplayedWithoutACodec() {
         Gson gson = new Gson();
-        db.append(deposit(5));
-        db.decideStream(wallet, new Aggregate<>(() -> new OldWallet(0), (w, e) -> w)
+        db.append(deposit(5), deposit(2));
+        db.decideStream(wallet, new Aggregate<>(() -> new OldWallet(0), (w, e) -> new OldWallet(7))
                 .snapshots("w-1", 1, codecOf(OldWallet.class)), w -> List.of());
+        NewWallet changed = new NewWallet(7, true);
+        Aggregate<NewWallet> newer = new Aggregate<>(() -> new NewWallet(0, false), (NewWallet w, Event e) -> changed)
+                .snapshots("w-1", 1, gson::toJson, json -> gson.fromJson(json, NewWallet.class));
         try (Warnings warnings = new Warnings()) {
-            NewWallet changed = new NewWallet(0, true);
-            assertEquals(changed, later.load(wallet, new Aggregate<>(() -> new NewWallet(0, false), (w, e) -> changed)
-                    .snapshots("w-1", 1, gson::toJson, json -> gson.fromJson(json, NewWallet.class))).state());
+            assertEquals(changed, later.load(wallet, newer).state());
             assertTrue(warnings.texts().get(0).contains("it lacks a field of the state"));
         }
+        assertEquals(changed, later.load(wallet, newer.trustSnapshots()).state());
+        db.trim(StreamId.of(wallet), 1);
+        String text = assertThrows(IncompleteHistoryException.class, () -> later.load(wallet, newer)).getMessage();
+        assertTrue(text.matches(".*lacks a field.*trustSnapshots.*"), text);
+        assertEquals(new NewWallet(7, false), later.load(wallet, newer.trustSnapshots()).state());
     }
 
     @Test
