@@ -73,6 +73,39 @@ def test_a_value_is_copied_and_a_queue_ends_with_its_batch(db: SierraDB, databas
             late()
 
 
+@dataclass
+class Adapter:
+    """Like Binary of psycopg, it can't be copied because of its memoryview."""
+
+    view: memoryview
+
+    def __conform__(self, _: Any) -> bytes:
+        return bytes(self.view)
+
+
+@pytest.mark.parametrize("awaits", [False, True])
+def test_a_value_without_a_copy_is_sent_before_it_changes(
+    db: SierraDB, address: str, database: Path, stream: str, awaits: bool
+) -> None:
+    shared = memoryview(bytearray(1))
+
+    def handle(sql: Any, e: Any) -> None:
+        shared[0] = e.data.cents
+        sql.queue("INSERT INTO moves VALUES (?)", [Adapter(shared)])
+        if not awaits:
+            shared[0] = 0
+
+    async def main() -> None:
+        async with sierradb.asyncio.SierraDB(address) as other:
+            await other.read_model("m", partial(aiosqlite.connect, database), **cases(stream, handle)).catch_up()
+
+    if awaits:
+        asyncio.run(main())
+    else:
+        db.read_model("m", partial(sqlite3.connect, database), **cases(stream, handle)).catch_up()
+    assert values_in(database) == [b"\1", b"\2", b"\3"]
+
+
 @pytest.mark.parametrize(("arguments", "cause"), [(["SELECT ?", "a"], "a list or a dict"), ([None], "the text of")])
 def test_wrong_arguments_are_named(db: SierraDB, database: Path, stream: str, arguments: Any, cause: str) -> None:
     wrong = cases(stream, lambda sql, _: sql.queue(*arguments))

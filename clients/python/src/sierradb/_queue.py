@@ -1,6 +1,7 @@
 """What the handlers of a queued projection get in place of the connection."""
 
 import copy
+import math
 import time
 from collections.abc import Mapping, Sequence
 from datetime import date, datetime
@@ -31,15 +32,22 @@ class StatementQueue:
 
     def queue(self, statement: str, values: Sequence[Any] | Mapping[str, Any] = ()) -> None:
         """Adds one statement of SQL with the placeholders of the driver, and a copy of its values. It has no result, so
-        don't await it. If the statement fails, so does its batch."""
+        don't await it. If the statement fails, so does its batch.
+
+        With a value that Python can't copy, the queue is sent at once. With asyncio, that happens when the handler
+        returns, so don't change or close such a value before."""
         self._check_open()
         if not isinstance(statement, str):
             raise without_data(TypeError(f"queue takes the text of a statement, got a {type(statement).__name__}"))
-        row = _fixed(values)
+        row, is_copy = _fixed(values)
         if row and self._runs and self._runs[-1].statement == statement and self._runs[-1].rows[0]:
             self._runs[-1].rows.append(row)
         else:
             self._runs.append(Run(statement, [row]))
+        if not is_copy:
+            self._sent_at = -math.inf  # a later handler might change the value
+            if not self._awaits:
+                finish(self._send())
 
     def connection(self) -> Any:
         """Sends what is queued, and returns the connection, which then shows the rows of all earlier events. With
@@ -71,16 +79,22 @@ class StatementQueue:
             raise without_data(RuntimeError("the batch of this queue has ended: use a queue only inside its handler"))
 
 
-def _fixed(values: Any) -> tuple[Any, ...] | dict[str, Any]:
+def _fixed(values: Any) -> tuple[tuple[Any, ...] | dict[str, Any], bool]:
+    """Also returns whether all values are copies."""
+    originals: list[Any] = []
+
+    def copy_of(value: Any) -> Any:
+        if type(value) in _IMMUTABLE:
+            return value
+        try:
+            return bytes(value) if isinstance(value, memoryview) else copy.deepcopy(value)
+        except Exception:  # only the driver can tell whether it takes the value
+            originals.append(value)
+            return value
+
     if isinstance(values, (list, tuple)):
         is_flat = _IMMUTABLE.issuperset(map(type, values))
-        return tuple(values if is_flat else map(_copy_of, values))
+        return tuple(values if is_flat else map(copy_of, values)), not originals
     if isinstance(values, Mapping):
-        return {name: _copy_of(value) for name, value in values.items()}
+        return {name: copy_of(value) for name, value in values.items()}, not originals
     raise without_data(TypeError(f"queue takes the values as a list or a dict, got a {type(values).__name__}"))
-
-
-def _copy_of(value: Any) -> Any:
-    if type(value) in _IMMUTABLE:
-        return value
-    return bytes(value) if isinstance(value, memoryview) else copy.deepcopy(value)
