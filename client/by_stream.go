@@ -31,7 +31,7 @@ func (c *Client) subscribeUntilEnd(
 	f := newFeed(c, *what, at)
 	f.what.onLost = nil // the versions at which the loop ends would be those of the lost history
 	defer f.disconnect(ErrClosed)
-	_, _, err := c.runBy(ctx, retryRead, func() (Value, bool, error) {
+	_, _, err := c.runBy(ctx, retryRead, nil, func() (Value, bool, error) {
 		err := f.connect(ctx) // the node checks that the position goes with these streams
 		if err != nil {
 			f.disconnect(err)

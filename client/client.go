@@ -78,6 +78,7 @@ type shared struct {
 	fullAt   atomic.Pointer[time.Time] // when a node last refused a connection because of a limit
 	shrunkAt atomic.Pointer[time.Time] // when a pool last gave up a connection for that reason
 	retries  retries
+	outage   outage
 	losers   contention
 	givenLog *slog.Logger // Options.Logger as it was given
 	warned   sync.Map     // the causes of the mistakes that were logged

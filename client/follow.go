@@ -60,6 +60,7 @@ func (c *Client) consumer() (ask asker, done func()) { return c.askerOf(newPool(
 
 // askerOf returns what asks on a pool of one connection, and what closes that.
 func (c *Client) askerOf(own pool) (ask asker, done func()) {
+	own.loop = &loopWait{}
 	ask = func(ctx context.Context, cmd *command) (Value, error) {
 		v, _, err := own.run(ctx, retryRead, cmd)
 		return v, err

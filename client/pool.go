@@ -10,6 +10,7 @@ import (
 
 // A pool holds the connections that commands share.
 type pool struct {
+	loop      *loopWait // nil unless the pool serves a loop
 	c         *Client
 	slots     []slot
 	admission *admission
@@ -69,7 +70,7 @@ type hastyKey struct{}
 // run sends a command on the pool, and retries it until it succeeds or fails for good.
 func (p *pool) run(ctx context.Context, k retryMode, cmd *command) (Value, attempts, error) {
 	began := time.Now()
-	return p.c.runBy(ctx, k, func() (Value, bool, error) {
+	return p.c.runBy(ctx, k, p.loop, func() (Value, bool, error) {
 		ctx := ctx
 		if k != retryUnsent && time.Since(began) < p.c.firstTimeout/2 {
 			ctx = context.WithValue(ctx, hastyKey{}, true)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -23,6 +24,7 @@ import (
 // A modelTest has a node and an SQL database, in memory and in virtual time.
 type modelTest struct {
 	*testing.T
+	dial   func(ctx context.Context, network, addr string) (net.Conn, error)
 	db     *client.Client
 	tables memsql.Database
 	pool   *sql.DB
@@ -57,7 +59,8 @@ func testModel(t *testing.T, test func(*modelTest)) {
 		ln := tcp.NewLocal()
 		server := tcp.Serve(store, ln, tcp.Options{Loops: tcp.NoLoops})
 		logger := slog.New(slog.NewTextHandler(&m.log, nil))
-		m.db, err = client.New(client.Options{Addr: "local:0", Dial: recordingDial(ln, &m.sent), Logger: logger})
+		m.dial = recordingDial(ln, &m.sent)
+		m.db, err = client.New(client.Options{Addr: "local:0", Dial: m.dial, Logger: logger})
 		m.ok(err)
 		m.pool = m.tables.Open()
 		m.exec(client.CheckpointTableSQL)

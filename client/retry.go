@@ -194,7 +194,7 @@ func (c *Client) run(ctx context.Context, k retryMode, cmd *command) (Value, att
 }
 
 func (c *Client) runBy(
-	ctx context.Context, k retryMode, do func() (v Value, sent bool, err error),
+	ctx context.Context, k retryMode, loop *loopWait, do func() (v Value, sent bool, err error),
 ) (Value, attempts, error) {
 	var a attempts
 	began, b := time.Now(), c.o.Retry.begin()
@@ -206,12 +206,14 @@ func (c *Client) runBy(
 			sent = sent && isInconclusive(err)
 		}
 		if err == nil {
+			c.noteReply(loop)
 			return v, a, nil
 		}
 		a.uncertain = a.uncertain || sent
 		if !k.allows(err, sent) {
 			return Value{}, a, err
 		}
+		c.noteFailure(loop, err)
 		pause, ok := b.next()
 		if !ok || !c.reached.Load() && time.Since(began)+pause > unreachedFor {
 			return Value{}, a, c.giveUp(err)

@@ -252,6 +252,26 @@ def test_an_outage_of_the_store_logs_one_line(caplog):
     assert caplog.text.count("still waiting") == 1
 
 
+@pytest.mark.parametrize("loop", ["worker", "read model"])
+def test_a_loop_logs_an_outage_and_its_end(server, database, caplog, monkeypatch, loop):
+    monkeypatch.setattr("sierradb._outage._QUIET_MAX", 0.05)
+    seen = []
+    with SierraDB(f"127.0.0.1:{server.port}", patience=3600) as db, ThreadPoolExecutor(1) as threads:
+        db.append("a", "Paid")
+        db.create_group("g", start=START)
+        connect = partial(sqlite3.connect, database)
+        model = db.read_model("m", connect, lambda _, e: seen.append(e), on_forgotten=IGNORE)
+        threads.submit(partial(db.work, "g", seen.append) if loop == "worker" else model.run)
+        try:
+            wait_for(lambda: seen)
+            server.kill()
+            wait_for(lambda: ("still waiting" if loop == "worker" else "will try again") in caplog.text)
+            server.start()
+            wait_for(lambda: "a server answers" in caplog.text)
+        finally:
+            db.close()
+
+
 def test_a_job_that_fails_by_an_outage_logs_no_traceback(db, caplog):
     def handle(job):
         raise SierraError("UNAVAILABLE no leader") if job.stream.startswith("order") else KeyError("cents")

@@ -273,6 +273,7 @@ def test_follow_goes_on(server: Server, caplog: pytest.LogCaptureFixture) -> Non
         wait_for(lambda: attempt(lambda: db.append("a", "B", 2, id=second)))
         reader.join()
         assert later[0].data == 2
+        assert (caplog.text.count("still waiting"), caplog.text.count("answers again")) == (1, 1)
 
 
 def test_follow_after_restore(server: Server, tmp_path: Path) -> None:

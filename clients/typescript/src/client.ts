@@ -124,11 +124,11 @@ export class SierraDB<E extends Events = Events> {
     if (tracing && (typeof tracing.current !== 'function' || typeof tracing.wrap !== 'function')) {
       throw new TypeError("tracing must have the hooks current and wrap, as in import { tracing } from 'sierradb/otel'");
     }
-    this.#nodes = new Nodes(url, { user, password, tls, name });
+    this.#patience = millisecondsOf('patience', patience ?? 30_000);
+    this.#nodes = new Nodes(url, { user, password, tls, name }, this.#patience);
     if (optionsIn(url).hasIgnored) {
       refuse('the options after the ? of an address have no effect, except spread=true; pass them after the URL, as in { tls: true }');
     }
-    this.#patience = millisecondsOf('patience', patience ?? 30_000);
     this.#probes = new Connection(this.#nodes, this.#mistakes, this.#patience, 0, probeName);
     this.#shared = new Connection(this.#nodes, this.#mistakes, this.#patience);
     if (options.routeReads ?? true) this.#shared.routeReads();

@@ -57,6 +57,10 @@ type Call = {
 
 /** Asks one node after the other, until there is an answer. */
 export class Connection {
+  /** It serves an endless loop, whose caller would not learn of an outage. */
+  logsOutages: boolean;
+  /** The last connection of its loop has given up in an outage, and this one has had no reply yet. */
+  hasWaited = false;
   readonly #nodes: Nodes;
   readonly #patience: number;
   readonly #extra: number;
@@ -77,6 +81,7 @@ export class Connection {
     this.#extra = extra;
     this.#nodes = nodes;
     this.#patience = patience;
+    this.logsOutages = patience === Infinity;
     this.#lanes = new Lanes(() => new Lane(nodes, name));
     try {
       setMaxListeners(0, this.#end.signal); // any number of requests may wait
@@ -255,7 +260,10 @@ export class Connection {
           this.#end.signal.throwIfAborted();
         }
         turn = this.#nodes.turn;
-        return await this.#send(call);
+        const reply = await this.#send(call);
+        if (this.logsOutages) this.#nodes.outage.noteReply(tries > 1 || this.hasWaited);
+        this.hasWaited = false;
+        return reply;
       } catch (e) {
         // If the patience has cut a try short, the reply to the try before says more about the cause.
         if (!(e instanceof Lost && limit.over && code)) [error, code] = explained(e);
@@ -273,6 +281,7 @@ export class Connection {
       const patience = this.#nodes.met || awaitsNode ? (request.patience ?? this.#patience) : firstContact;
       // Time alone says nothing: the program may have been busy with other things.
       const late = performance.now() - began > patience && tries > (this.#nodes.met ? 1 : this.#nodes.choices);
+      if (this.logsOutages && this.#nodes.met && !this.closed && !final) this.#nodes.outage.noteFailure(began, error);
       if (!(this.closed || limit.over || (once && landed) || late || final)) {
         // An append that waits for an upgrade must not hold up those that need none.
         const { place } = call;

@@ -16,6 +16,10 @@ export class FailureLog {
 
   constructor(readonly model: string, readonly logErrorTexts: boolean) {}
 
+  get wasOutage(): boolean {
+    return this.#last === 'outage';
+  }
+
   /** `failures` counts the tries since the last progress. An outage gets one line, however its errors vary. */
   note(error: unknown, failures: number): void {
     const isOut = isOutage(error);

@@ -2,6 +2,7 @@ import dns from 'node:dns';
 import type { LookupFunction } from 'node:net';
 import { parseAddresses, textOf, type Address } from './addresses.js';
 import { Link, type Login, type Routing } from './link.js';
+import { OutageLog } from './outage-log.js';
 import { Host, optionsIn, shuffled } from './spread.js';
 
 /** The milliseconds that a node has for a reply, however short the patience. */
@@ -16,12 +17,14 @@ export class Nodes {
   readonly #login: Login;
   readonly #rotations: number[]; // for each node, how many IP addresses of its name are moved to the end
   readonly #hosts: Host[] = []; // for each node, if the client spreads
+  readonly outage: OutageLog;
   #turn = 0;
   #silent = 0; // how often a node was silent since the last reply
   met = false; // one has answered
   onLink: ((link: Link) => void) | undefined; // is told of each new link to the usual node
 
-  constructor(list: string, login: Login) {
+  constructor(list: string, login: Login, patience = Infinity) {
+    this.outage = new OutageLog(patience);
     this.#login = login;
     this.#addresses = parseAddresses(list, Boolean(login.password));
     if (optionsIn(list).spreads) {

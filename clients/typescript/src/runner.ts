@@ -56,6 +56,8 @@ export class Runner {
   /** Applies events for as long as it can, and then waits until another try makes sense. It says whether the goal is reached. */
   async #takeTurn(own: Connection): Promise<boolean> {
     this.#own = own;
+    own.logsOutages = !this.#goal;
+    own.hasWaited = this.#failures > 0 && this.#log.wasOutage;
     const reporter = new Reporter(own);
     try {
       if (await this.#follow(own, reporter).catch((e: unknown) => this.#unlessPassed(e))) return true;

@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import { EventEmitter, once } from 'node:events';
 import { test, type TestContext } from 'node:test';
-import { setImmediate } from 'node:timers/promises';
+import { setImmediate, setTimeout } from 'node:timers/promises';
 import { eventType, Forgotten, ignore, IGNORE, json, on, postgres, projection, queued, SierraDB } from 'sierradb';
-import { sqlite, type Queue, type ReadModel } from 'sierradb';
+import { sqlite, START, type Queue, type ReadModel } from 'sierradb';
 import { Connection } from '../src/connection.js';
 import { PgSender } from '../src/pg-sender.js';
-import { migrated, Server, warningsOf } from './server.js';
+import { connected, list, migrated, Server, warningsOf } from './server.js';
 
 const onForgotten = IGNORE;
 
@@ -249,6 +249,31 @@ test('an outage of the database logs one line', async (t) => {
   const pool = { totalCount: 0, query() {}, connect: () => Promise.reject(errors.shift()!) };
   await assert.rejects(db.readModel('m', postgres(pool), { apply() {}, onForgotten }).catchUp(), refused);
   assert.deepEqual(warnings, ['the read model m will try again: Error: connect ECONNREFUSED']);
+});
+
+test('a read model, a worker and a subscription log an outage of the server, and its end', async (t) => {
+  const server = await Server.start(t);
+  const warnings = warningsOf(t);
+  const count = (part: string) => warnings.filter((text) => text.includes(part)).length;
+  const clients = [0, 1, 2].map(() => new SierraDB(server.url, { patience: 500 })) as [SierraDB, SierraDB, SierraDB];
+  t.after(() => clients.forEach((db) => db.close()));
+  await Promise.all(clients.map(connected));
+  await clients[1].createGroup('g', { from: START });
+  void Promise.allSettled([
+    clients[0].readModel('m', sqlite(migrated()), { apply() {}, onForgotten }).run(),
+    clients[1].work('g', () => {}),
+    list(clients[2].follow()),
+  ]);
+  await server.kill();
+  const until = async (part: string) => {
+    for (const end = performance.now() + 30_000; count(part) < clients.length; await setTimeout(10)) {
+      assert.ok(performance.now() < end, warnings.join('\n'));
+    }
+  };
+  await until('still waiting');
+  server.run();
+  await until('answers again');
+  assert.equal(count('still waiting'), clients.length);
 });
 
 test('each wait for a full pool keeps its timeout, and then names the remedy', async (t) => {

@@ -39,12 +39,13 @@ from ._events import (
     texts,
     words,
 )
+from ._outage import OutageLog
 from ._packed_append import EVENTS_MIN, packed, versions_of
 from ._pages import events_of
 from ._query import check_prefix
 from ._spans import Spans
 from ._spread import Host
-from ._strict import Strictness, check_flag, check_zone, log
+from ._strict import Strictness, check_flag, check_zone
 from ._unknown import unknown_outcome
 
 START = "0"  # a position: before all events
@@ -148,7 +149,7 @@ class Commands:
         self.met = False  # a server has answered
         self.silent_since = math.inf  # when the first try began that none has answered since
         self.closed = False
-        self._has_logged_outage = False  # since the last reply
+        self._outage = OutageLog(patience)
         self.handled: set[object] = set()  # the values of `running_job` whose handlers have not returned
         self.watches_states = False  # only the fixtures set it, because the checks are slow
         parts = max(math.ceil(min(patience, 1e6) / LONGEST), min(nodes, 2))
@@ -199,9 +200,9 @@ class Commands:
         patience, also before a server has answered. `effect` is added to the error if a try may have been carried
         out."""
         tries, began, pause, landed, silence = 0, 0.0, 0.01, False, 0.0
-        has_logged = False  # other calls may get replies while this one gets none
         refusing: set[int] = set()
-        since = time.monotonic() if timeout is None and not endless else math.inf
+        called = time.monotonic()
+        since = called if timeout is None and not endless else math.inf
         # Only the first try does, so that no call fails by the fault of another one.
         may_share = not (follows or once or is_raw or unpacked)
 
@@ -216,7 +217,9 @@ class Commands:
             step, may_share = Send(words, waits, hasty, since, may_share, unpacked), False
             try:
                 reply = yield step
-                self.met, self.silent_since, self._has_logged_outage = True, math.inf, False
+                self.met, self.silent_since = True, math.inf
+                if endless:
+                    self._outage.note_reply(tries > 0)
                 return reply
             except Overdue as e:
                 raise outcome(e) from None
@@ -260,11 +263,9 @@ class Commands:
                     if timeout is None and (code == "LOADING" or not self.met):
                         error.args = (f"{str(error).rstrip('.')}; {_NOT_UP}",)
                     raise outcome(error)
-                is_first = not (has_logged or self._has_logged_outage)
-                has_logged = self._has_logged_outage = True  # before the log, during which other threads run
-                if is_first:
-                    log.warning("still waiting for a server that answers: %s", error)
                 began, silence = time.monotonic(), 0.0
+            if endless and self.met:
+                self._outage.note_failure(called, error)
             yield random.uniform(pause / 2, pause)  # so that calls which fail together don't come back together
             pause = min(2 * pause, 1.0)
 

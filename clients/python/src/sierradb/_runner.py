@@ -100,6 +100,9 @@ class Runner:
             words += ["PACKED", "WITHPOSITIONS", *reporting_trims(self._model.projection.allows_deleted)]
             asking = self._client.commands.ask(words, waits=True, follows=True, timeout=patience)
             reply = await self._client.ask(asking, own)
+            if "outage" in self._logged:
+                self._logged.remove("outage")
+                log.warning("a server answers the read model %s again", self._model.name)
             if b"trimmed" in reply:  # another instance may have read those events in time
                 await self._checkpoint.await_lock(self._at.stored)
                 if await self._checkpoint.load() != self._at.stored:

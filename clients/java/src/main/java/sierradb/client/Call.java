@@ -132,7 +132,6 @@ final class Call {
             if (hasTurn) {
                 pool.endTurn();
             }
-            pool.outage().compareAndSet(this, null);
         }
     }
 
@@ -172,6 +171,7 @@ final class Call {
 
     private Reply retry() {
         Deadline contact = Deadline.after(firstContact);
+        Deadline quiet = isEndless() ? OutageLog.quietWith(patience) : null;
         long pause = 10;
         for (long tries = 1;; tries++) {
             if (!hasTurn) { // the pipeline may have used up the patience, through no fault of this call
@@ -179,7 +179,11 @@ final class Call {
             }
             long generation = pool.generation();
             try {
-                return attempt(pool.lender(generation), false, timeoutMillis());
+                Reply reply = attempt(pool.lender(generation), false, timeoutMillis());
+                if (isEndless()) {
+                    pool.outage().noteReply(tries > 1);
+                }
+                return reply;
             } catch (SierraException e) {
                 uncertain |= sent && UNCERTAIN.contains(e.code());
                 mayShare = false; // so that what has failed one pipeline can't fail each try of this call
@@ -189,8 +193,12 @@ final class Call {
                 }
                 note(generation, e);
                 boolean late = deadline.passed() || (!pool.wasAnswered() && contact.passed());
-                if (isFinal(e) || (late && tries > pool.nodes() && !keepsWaiting(e))) {
+                if (isFinal(e) || (late && tries > pool.nodes() && !isEndless())) {
                     throw explained(e);
+                }
+                if (isEndless()) {
+                    pool.outage().noteFailure(quiet, e);
+                    deadline = Deadline.after(patience);
                 }
                 SierraDB.LOG.log(Level.DEBUG, () -> "retrying " + command.name() + " after " + e.getMessage());
             }
@@ -324,17 +332,6 @@ final class Call {
             return refusing.size() == pool.nodes();
         }
         return !TRANSIENT.contains(e.code()) && !e.isFull() && !(kind == Kind.APPEND && e.is(DBOPFAILED));
-    }
-
-    private boolean keepsWaiting(SierraException e) {
-        if (isEndless()) {
-            if (pool.outage().compareAndSet(null, this)) {
-                SierraDB.LOG.log(Level.WARNING,
-                        "still waiting for a node that serves " + command.name() + ": " + e.getMessage());
-            }
-            deadline = Deadline.after(patience);
-        }
-        return isEndless();
     }
 
     private boolean isEndless() {

@@ -11,7 +11,6 @@ import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
-import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
 
 /**
@@ -58,7 +57,7 @@ final class Pool {
     private final CountDownLatch stopped = new CountDownLatch(1);
     private final Leaders leaders;
     private final AtomicBoolean owesRoom = new AtomicBoolean(); // the next connection that comes back is closed
-    private final AtomicReference<Call> outage = new AtomicReference<>();
+    private final OutageLog outage = new OutageLog();
     private volatile Deadline fullUntil = Deadline.after(Duration.ZERO);
     private volatile boolean closed;
     private volatile Connection lastUsed;
@@ -139,8 +138,7 @@ final class Pool {
         }
     }
 
-    /** Holds the call that has logged the present outage, so that the client's other loops don't repeat that. */
-    AtomicReference<Call> outage() {
+    OutageLog outage() {
         return shared.outage;
     }
 

@@ -93,6 +93,20 @@ class HostsTest extends WithServer {
     }
 
     @Test
+    void theEndOfAnOutageLogsOneLine() throws IOException {
+        AtomicInteger tries = new AtomicInteger();
+        try (Warnings warnings = new Warnings(); Listener node = FakeNode.start(
+                words -> tries.incrementAndGet() < 4 ? FakeNode.error("UNAVAILABLE no leader is known") : "+OK\r\n")) {
+            Pool pool = new Pool(List.of(ConnectionsTest.host(node)), Options.defaults().patience(Duration.ZERO));
+            new Call(pool, new Command("EGREAD"), Call.Kind.LEASED).run();
+            new Call(pool, new Command("EGREAD"), Call.Kind.LEASED).run();
+            pool.close();
+            assertEquals(List.of("still waiting for a server that answers: UNAVAILABLE no leader is known",
+                    "a server answers again"), warnings.texts());
+        }
+    }
+
+    @Test
     void aFutureOfTheHandlerCanPark() {
         db.append(NewEvent.of(stream, "Paid"));
         Group group = db.group(stream).create(GroupSettings.defaults().prefix(stream).tries(2), Position.START);
