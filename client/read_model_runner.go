@@ -281,10 +281,10 @@ func (r *modelRunner) backOff(ctx context.Context, err error) error {
 		r.goal != nil && r.failures == triesUntilEnd {
 		return err
 	}
-	if errors.Is(err, ErrStuck) {
-		text = r.c.textForLog(err)
-	}
 	details := []any{"name", r.name, "error", text}
+	if errors.Is(err, ErrStuck) {
+		details = append([]any{"name", r.name}, r.c.stuckDetails(err)...)
+	}
 	if panicked, ok := errors.AsType[*panicError](err); ok && isNews {
 		details = append(details, "stack", panicked.stack)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/google/uuid"
 )
@@ -90,16 +91,30 @@ func (m *ReadModel) errNotBefore(target *Event, why string) error {
 		"names", describeEvent(target), why))
 }
 
+const (
+	stuckRemedy = "Correct this reader and deploy it. Only as a last resort, correct the event by replacing it: " +
+		`see "Correct a wrong event" in docs/guides/changes.md`
+	skipRemedy = "To go on without this transaction, which a rebuild meets again, call Skip, or run:"
+)
+
+// stuckDetails gives each line of a STUCK an attribute of its own, because a logger would escape the line breaks.
+func (c *Client) stuckDetails(err error) []any {
+	_, skip, maySkip := strings.Cut(err.Error(), stuckRemedy+"\n")
+	if !maySkip {
+		return []any{"error", strings.Replace(c.textForLog(err), "\n"+stuckRemedy, "", 1), "remedy", stuckRemedy}
+	}
+	cause := strings.Replace(c.textForLog(err), "\n"+stuckRemedy+"\n"+skip, "", 1)
+	return []any{"error", cause, "remedy", stuckRemedy, "skip", strings.Replace(skip, "\n", " ", 1)}
+}
+
 // errStuck returns the error for a transaction that fails.
 func (r *modelRunner) errStuck(transaction []Event, last *Event, cause error) error {
-	text := fmt.Sprintf("the read model %s can't apply the transaction of %s: %s. Correct this reader and deploy it. "+
-		`Only as a last resort, correct the event by replacing it: see "Correct a wrong event" in docs/guides/changes.md`,
-		r.name, describeEvent(last), textWithoutData(cause))
+	text := fmt.Sprintf("the read model %s can't apply the transaction of %s: %s\n%s",
+		r.name, describeEvent(last), textWithoutData(cause), stuckRemedy)
 	if !slices.ContainsFunc(transaction, func(e Event) bool { return e.Name == ForgottenName }) {
 		// The position of the page would change with other appends, and the log would then have a line for each try.
 		to := r.after(r.at, transaction, transaction[len(transaction)-1].Position)
-		text += ". To go on without this transaction, which a rebuild meets again, call Skip, or run: " +
-			r.checkpoint.statement(r.at.stored, to.stored)
+		text += "\n" + skipRemedy + "\n" + r.checkpoint.statement(r.at.stored, to.stored)
 	}
 	return withCause(fmt.Errorf("%w %s", ErrStuck, text), cause)
 }

@@ -228,7 +228,7 @@ def test_a_wrong_event_is_replaced(store, tmp_path):
         store.append("booking-7", "Repriced", {"cents": "9.99"})
         with pytest.raises(Unreadable):
             guide.price_of(store, "booking-7")
-        with pytest.raises(SierraError, match=r"^STUCK .*booking-7.*this reader and deploy it.*last resort"):
+        with pytest.raises(SierraError, match=r"^STUCK .*booking-7.*\n.*this reader and deploy it.*last resort"):
             model.catch_up()
         wrong = next(store.read("booking-7"))
         for _ in range(2):

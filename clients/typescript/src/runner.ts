@@ -140,12 +140,12 @@ export class Runner {
   #stuckText(transaction: Undecoded[], failed: Undecoded, summary: string): string {
     const { checkpoint, filterCheck } = this.#model;
     const text = `STUCK the read model ${checkpoint.name} can't apply the transaction of ${described(failed)}: ` +
-      `${summary}. Correct this reader and deploy it. Only as a last resort, correct the event by replacing ` +
+      `${summary}\nCorrect this reader and deploy it. Only as a last resort, correct the event by replacing ` +
       'it: see "Correct a wrong event" in docs/guides/changes.md';
     if (!maySkip(transaction)) return text;
     // The position of the page would change with other appends, and the log would then have a line for each try.
     const to = filterCheck.after(this.#at, transaction, transaction.at(-1)!.position);
-    return `${text}. To go on without this transaction, which a rebuild meets again, call skip, or run: ` +
+    return `${text}\nTo go on without this transaction, which a rebuild meets again, call skip, or run:\n` +
       this.#checkpoint.statement(this.#at.stored, to.stored);
   }
 

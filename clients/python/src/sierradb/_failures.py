@@ -73,7 +73,7 @@ def log_failure(level: int, line: str, error: BaseException, has_texts: bool) ->
     if has_texts:
         log.log(level, "%s", line, exc_info=with_texts(error))
     else:
-        log.log(level, "%s. %s\n%s", line, _OPTION, frames_of(error))
+        log.log(level, "%s%s%s\n%s", line, "\n" if "\n" in line else ". ", _OPTION, frames_of(error))
 
 
 def _has_no_data(error: BaseException) -> bool:

@@ -165,12 +165,12 @@ class Runner:
         """`to` is the checkpoint behind the transaction."""
         text = (
             f"STUCK the read model {self._model.name} can't apply the transaction of {described(last)}: "
-            f"{summary}. Correct this reader and deploy it. Only as a last resort, correct the event by "
+            f"{summary}\nCorrect this reader and deploy it. Only as a last resort, correct the event by "
             'replacing it: see "Correct a wrong event" in docs/guides/changes.md'
         )
         if all(e.name != FORGOTTEN for e in transaction):
             statement = self._checkpoint.statement(self._at.stored, to)
-            text += f". To go on without this transaction, which a rebuild meets again, call skip, or run: {statement}"
+            text += f"\nTo go on without this transaction, which a rebuild meets again, call skip, or run:\n{statement}"
         return SierraError(text)
 
     def _log_beginning(self, at: str, to: str) -> None:
@@ -219,7 +219,7 @@ class Runner:
         elif isinstance(error, SierraError):
             is_stuck = error.code == "STUCK"
             kind = str(error).partition("): ")[0]  # the text of the handler's error may differ in each try
-        line = f"the read model {self._model.name} will try again: {_one_line(error)}"
+        line = f"the read model {self._model.name} will try again: {error if is_stuck else _one_line(error)}"
         is_due = kind != "outage" and isinstance(error, SierraError) and self._failures % _REMIND_EVERY == 0
         if kind not in self._logged and is_stuck and error.__cause__:
             log_failure(logging.WARNING, line, error.__cause__, self._client.commands.log_error_texts)

@@ -176,10 +176,10 @@ final class ModelRunner {
 
     private SierraException stuck(List<Event> transaction, Throwable cause) {
         String text = "the read model " + checkpoint.name() + " can't apply the transaction of " + describe(last) + ": "
-                + ErrorLog.WITHOUT_TEXTS.describe(cause) + ". Correct this reader and deploy it. Only as a last "
+                + ErrorLog.WITHOUT_TEXTS.describe(cause) + "\nCorrect this reader and deploy it. Only as a last "
                 + "resort, correct the event by replacing it: see \"Correct a wrong event\" in docs/guides/changes.md";
         if (Skip.isAllowed(transaction)) {
-            text += ". To go on without this transaction, which a rebuild meets again, call skip, or run: "
+            text += "\nTo go on without this transaction, which a rebuild meets again, call skip, or run:\n"
                     + checkpoint.statement(at.stored(), filter.after(at, transaction, endOf(transaction)).stored());
         }
         return new SierraException(ReadModel.STUCK, text, cause);
@@ -239,8 +239,10 @@ final class ModelRunner {
             throw error;
         }
         String text = "the read model " + checkpoint.name() + " will try again";
-        if (news && !repeats && !inOutage) {
-            // Only STUCK has the error of a handler as its cause. The runner's own statements have no data of events.
+        if (news && !repeats && error instanceof SierraException e && e.is(ReadModel.STUCK)) {
+            pool.errorLog().log(Level.WARNING, text + ": " + e.getMessage() + "\nThe cause", e.getCause());
+        } else if (news && !repeats && !inOutage) {
+            // The runner's own statements have no data of events.
             (error instanceof SierraException ? pool.errorLog() : new ErrorLog(true)).log(Level.WARNING, text, error);
         } else if (news) {
             SierraDB.LOG.log(Level.WARNING, text + " after " + withDatabaseError(error));

@@ -77,8 +77,8 @@ class ReadModelsTest extends WithServer {
         }).ignoreForgotten());
         assertFails("NOTFOUND .*", () -> model.skip(UUID.randomUUID()));
         assertFails("INVALIDARG .*its next event is .*Poison, version 0.*", () -> model.skip(second));
-        execute(tables, assertThrows(SierraException.class, model::catchUp).getMessage().split(" or run: ")[1]);
-        assertFails("STUCK .*version 2.* or run: UPDATE .*", model::catchUp);
+        execute(tables, assertThrows(SierraException.class, model::catchUp).getMessage().split(" or run:\n")[1]);
+        assertFails("STUCK .*version 2.*\nCorrect .*\nTo go on .* or run:\nUPDATE .*", model::catchUp);
         model.skip(second);
         model.catchUp();
         assertFails("INVALIDARG .*has passed that event.*", () -> model.skip(second));
@@ -194,6 +194,6 @@ class ReadModelsTest extends WithServer {
 
     private static void assertFails(String pattern, Executable call) {
         String text = assertThrows(RuntimeException.class, call).getMessage();
-        assertTrue(text.matches(pattern), text);
+        assertTrue(text.matches("(?s)" + pattern), text);
     }
 }
