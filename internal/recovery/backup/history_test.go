@@ -25,6 +25,7 @@ type history struct {
 	t       *testing.T
 	buckets int
 	last    map[string]storetest.Written // by stream
+	name    string                       // of the next events
 }
 
 func newHistory(t *testing.T, buckets int) *history {
@@ -32,7 +33,7 @@ func newHistory(t *testing.T, buckets int) *history {
 	s, err := storetest.New(1, buckets, 8)
 	must(t, err)
 	t.Cleanup(func() { s.Close() })
-	return &history{Store: s, t: t, buckets: buckets, last: make(map[string]storetest.Written)}
+	return &history{Store: s, t: t, buckets: buckets, last: make(map[string]storetest.Written), name: "Noted"}
 }
 
 // payloadOf is so long that a dozen events fill a segment.
@@ -44,7 +45,7 @@ func payloadOf(stream string, version event.Version) []byte {
 func (h *history) append(stream string, n int, tags ...string) storetest.Written {
 	h.t.Helper()
 	for range n {
-		ev := event.NewEvent{Stream: stream, Name: "Noted", Payload: payloadOf(stream, 0)}
+		ev := event.NewEvent{Stream: stream, Name: h.name, Payload: payloadOf(stream, 0)}
 		if last, known := h.last[stream]; known {
 			ev.Payload = payloadOf(stream, last.Version+1)
 		}

@@ -151,6 +151,8 @@ func (r *revision) repeatErasures(later *laterErasures) (events uint64, _ error)
 
 // isErasedWithItsEvents says whether a server takes an event for a snapshot, given that the id of its stream fits.
 func (r *revision) isErasedWithItsEvents(ev *event.Event) bool {
-	return !deletion.IsAdapterSnapshots(ev.Stream) ||
-		r.source.identity.Format >= segment.Format8 && !deletion.IsForeign(ev.Stream, ev.Name, ev.Metadata)
+	if deletion.IsAdapterSnapshots(ev.Stream) && r.source.identity.Format < segment.Format8 {
+		return false
+	}
+	return !deletion.IsForeign(ev.Stream, ev.Name, ev.Metadata)
 }

@@ -207,14 +207,20 @@ func TestRestore_KeepsErasuresApartFromTrimsWithOtherBuckets(t *testing.T) {
 func TestRestore_ErasesTheSnapshotsThatALaterArchiveLacks(t *testing.T) {
 	h := newHistory(t, 1)
 	erased := h.append("a", 1)
-	for _, stream := range []string{"b", "c", "snapshot-{a}", "snapshot-{b}", "snapshot-{c}"} {
+	for _, stream := range []string{"b", "c", "d", "snapshot-{d}"} { // the last one has a program's own events
+		h.append(stream, 2)
+	}
+	h.name = "Snapshot"
+	for _, stream := range []string{"snapshot-{a}", "snapshot-{b}", "snapshot-{c}"} {
 		h.append(stream, 2)
 	}
 	earlier := h.archived()
 	h.erase(erased)
 	h.trimAndErase(2, "b")
+	h.trimAndErase(2, "d")
 	_, to := restore(t, backup.PlanOptions{Later: h.archived()}, earlier...)
 	wantStreams(t, to, map[string]string{
 		"a": "e", "b": "tt", "c": "kk", "snapshot-{a}": "tt", "snapshot-{b}": "tt", "snapshot-{c}": "kk",
+		"d": "tt", "snapshot-{d}": "kk",
 	})
 }
