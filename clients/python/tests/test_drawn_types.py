@@ -224,6 +224,22 @@ def test_an_invalid_element_is_not_omitted(caplog):
     assert tolerant.read(stored({"extra": ["a", "secret"]})).extra == ["a"]
 
 
+@pytest.mark.parametrize(
+    ("hint", "extra", "rest"),
+    [
+        (list[OnErrorOmit[int]], [1, "x"], [1]),
+        (list[OnErrorOmit[Setting]], [{"kind": "new"}], []),
+        (dict[str, OnErrorOmit[int]], {"a": 1, "b": "x"}, {"a": 1}),
+        (dict[str, list[OnErrorOmit[int]]], {"a": [1, "x"]}, {"a": [1]}),
+    ],
+)
+def test_an_unread_field_may_omit_any_element(hint, extra, rest):
+    with pytest.raises(Unreadable):
+        paid("model", hint).read(stored({"cents": 5, "extra": extra}))
+    tolerant = EventType("Paid", create_model("Paid", extra=(hint, ...)), unread=["extra"])
+    assert tolerant.read(stored({"extra": extra})).extra == rest
+
+
 @pytest.mark.parametrize("hint", [datetime, timedelta, list[datetime], date])
 def test_a_number_is_no_time(hint, caplog):
     data = {"cents": 5, "extra": [86400] if hint == list[datetime] else 86400}

@@ -120,10 +120,12 @@ class ReadCheck:
             written = key if aliases is None else aliases.get(key)
             if self._aliases is not None and written in encoded:
                 other = encoded[written]
-                if _is_converted(part, other):
-                    raise Misfit(f"data.{name_of(key)} is stored with another type, so its meaning would be a guess")
+                if self._omits and self._may_skip(key) and _lacks_part(part, other):
+                    continue  # the checks below would take the omitted element for a converted or unknown one
                 if self._omits and _omits_element(part, other) and not self._may_skip(key):
                     raise Misfit(f"data.{name_of(key)} has an invalid element, which only the option unread may omit")
+                if _is_converted(part, other):
+                    raise Misfit(f"data.{name_of(key)} is stored with another type, so its meaning would be a guess")
             elif part == other:
                 continue
             elif key not in lookups and not (key in encoded and (kind is dict or _ITERATED in lookups)):
@@ -197,6 +199,15 @@ def _omits_element(stored: Any, encoded: Any) -> bool:
     """A set also gets shorter if an element is stored twice."""
     before, after = _elements(stored), _elements(encoded)
     return len(before) > len(after) and len(set(map(repr, before))) > len(after)
+
+
+def _lacks_part(stored: Any, encoded: Any) -> bool:
+    """Whether an element or a key is gone, at any depth."""
+    if type(stored) is list and type(encoded) is list:
+        return len(stored) > len(encoded) or any(map(_lacks_part, stored, encoded))
+    if type(stored) is dict and type(encoded) is dict:
+        return any(key not in encoded or _lacks_part(part, encoded[key]) for key, part in stored.items())
+    return False
 
 
 def _elements(value: Any) -> list[Any]:
