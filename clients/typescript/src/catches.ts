@@ -21,7 +21,17 @@ export function caughtField(
     }
     return undefined;
   };
-  return caught.size === 0 ? undefined : find('data', copy, data);
+  const suspect = caught.size === 0 ? undefined : find('data', copy, data);
+  if (suspect === undefined) return undefined;
+  // zod does not tell the place of a value, so a catch may have got an equal one from a field that may stay unread.
+  const rest = copyOf(json, (_, part) => Object.fromEntries(Object.entries(part).filter(([key]) => !maySkip(key))));
+  try {
+    const again = caughtIn(catches, () => decode(rest));
+    for (const value of caught) if (!hasParts(value) && !again.has(value)) caught.delete(value);
+  } catch { // the schema needs such a field
+    return suspect;
+  }
+  return find('data', copy, data);
 }
 
 /** The values that the catches get during a read. zod tells them only to the function of a catch. */

@@ -191,6 +191,17 @@ test('a catch replaces no stored value, unless the field is unread or skippable'
   assert.equal(plan.parse('secret'), 'other');
 });
 
+test('the catch of an unread field does not count against another field with the same value', () => {
+  const rank = z.int().positive().catch(1);
+  const renaming = (fee: z.ZodType) => z.object({ rank, fee }).transform((old) => ({ rank: old.rank, cents: old.fee }));
+  assert.equal(faultOf(renaming(z.int()), { rank: 0, fee: 0 }, { unread: ['rank'] }), '');
+  assert.match(faultOf(renaming(rank), { rank: 0, fee: 0 }, { unread: ['rank'] }), /field fee that a catch/);
+  const required = z.object({ note: z.string(), rank });
+  assert.match(faultOf(required, { note: '', rank: 0 }, { unread: ['note'] }), /field rank that a catch/);
+  const whole = z.object({ line: z.object({ note: z.int().optional(), fee: z.int() }).catch({ fee: 0 }) });
+  assert.match(faultOf(whole, { line: { note: '', fee: 5 } }, { unread: ['note'] }), /field line that a catch/);
+});
+
 test('a catch may fill a gap, keep the value, or belong to another option of a union', () => {
   const plan = z.enum(['basic', 'other']).catch('other');
   const codec = z.object({ plan, at: z.coerce.date() });
