@@ -27,12 +27,12 @@ class ExactFloatsTest {
                 Rates.class, "{'plain':1,'all':[1,#]}", Rates.class, "{'plain':#}", Gauge.class);
         forms.forEach((form, kind) -> {
             EventType<?> type = EventType.of("Paid", codecOf(kind));
-            for (String number : List.of("16777217", "1234567.89", "-0.123456789", "1e-50", "1e50")) {
+            for (String number : List.of("16777217", "1234567.89", "-0.123456789", "1234567.3", "1e-50", "1e50")) {
                 assertUnreadable(type, form.replace("#", number), "has more digits than a float");
             }
             // Other writers print a float with fewer or more digits.
             for (String number : List.of("0.1", "19.990000", "-16777216", "0.100000001", "0.10000000149011612", "1e10",
-                    "1e-45", "1.2621775e-29", "0.00000000", "'NaN'")) {
+                    "1e-45", "1.2621775e-29", "0.00024414063", "0.00000000", "'NaN'")) {
                 assertTrue(kind.isInstance(type.read(stored(form.replace("#", number)))));
             }
         });

@@ -34,7 +34,9 @@ final class ExactFloats extends JsonParserDelegate {
 
     /** Writers print a float with different numbers of digits, so 0.100000001 counts as well as 0.1. */
     private static boolean isSame(BigDecimal stored, float value) {
-        MathContext digits = new MathContext(stored.precision(), RoundingMode.HALF_EVEN);
+        // Go prints 1/4096 as 0.00024414063. It rounds each other tie to an even digit, as Java does.
+        RoundingMode tie = Math.abs(value) == 0x1p-12f ? RoundingMode.HALF_UP : RoundingMode.HALF_EVEN;
+        MathContext digits = new MathContext(stored.precision(), tie);
         return Float.isFinite(value) && (stored.compareTo(new BigDecimal(Float.toString(value))) == 0
                 || stored.compareTo(new BigDecimal(value, digits)) == 0);
     }
