@@ -21,13 +21,13 @@ func SnapshotsOf(stream event.StreamKey) event.StreamKey {
 	return event.StreamKey{Key: stream.Key, ID: "snapshot-{" + stream.ID + "}"}
 }
 
-// SnapshotMetadata makes an event a snapshot, whatever its name is.
+// SnapshotMetadata at the end of an event's metadata makes the event a snapshot, whatever its name is.
 const SnapshotMetadata = `{"revision":"1"}`
 
 // MaySpare says whether a stream of snapshots has an event that is no snapshot, so that the server may leave it alone.
 func (m *Model) MaySpare(snapshots event.StreamKey) bool {
 	return slices.ContainsFunc(m.recordsOfStream(snapshots), func(r *Record) bool {
-		return r.Name != "Reset" && string(r.Metadata) != SnapshotMetadata
+		return r.Name != "Reset" && !strings.HasSuffix(string(r.Metadata), SnapshotMetadata)
 	})
 }
 

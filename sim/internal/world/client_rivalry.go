@@ -129,7 +129,8 @@ func (g *Gen) AppendAndRefused(bucket int) []*Request {
 func (g *Gen) AppendTo(stream string, expected event.Expected) *Request {
 	ev := event.NewEvent{Stream: stream, Expected: expected}
 	if strings.HasPrefix(stream, "snapshot-") {
-		ev.Metadata = []byte(model.SnapshotMetadata)
+		// The search for deleted bytes needs a unique beginning.
+		ev.Metadata = []byte(strconv.FormatUint(g.Uint64()|1<<63, 36) + model.SnapshotMetadata)
 	}
 	ap := g.World.Model.Register(&model.Append{Key: model.HomeOf(stream), Events: []event.NewEvent{ev}})
 	ap.Events[0].Name = plan.EventName(ap.N, 0)
