@@ -182,6 +182,9 @@ func (r *Router) checkDroppedJobs(k *await.Task, c *groupCall) error {
 	case c.req.Preview.Skipped > 0:
 		return guard.Invalidf("STRICT: the new filter would drop unfinished jobs; group %q has at least %d, which may be "+
 			"delayed or parked: let it finish them first, or add FORCE to give them up", c.def.Name, c.req.Preview.Skipped)
+	case c.req.Preview.More && c.def.AfterDue: // the check reads the finished jobs, too, so no waiting helps
+		return guard.Invalidf("STRICT: the new filter may drop unfinished jobs; group %q has due times, and too many "+
+			"events to check: add FORCE once no such job is left, or to give them up", c.def.Name)
 	case c.req.Preview.More:
 		return guard.Invalidf("STRICT: the new filter may drop unfinished jobs; group %q has too many events to check: "+
 			"let it work off its lag and its parked events first, or add FORCE to give such jobs up", c.def.Name)
