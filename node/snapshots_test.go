@@ -93,6 +93,21 @@ func TestErase_SparesOtherStreamsWithTheIDsOfSnapshots(t *testing.T) {
 	c.wantNames("snapshot-camera-{7}", []string{"Photographed", "Photographed"})
 }
 
+func TestErase_JudgesAStreamOfSnapshotsByMoreThanItsLastEvent(t *testing.T) {
+	c := openFiltered(t, 1)
+	c.add("account Opened")
+	c.add("snapshot-{account} Snapshot PAYLOAD secret")
+	c.add("snapshot-{account} Invalidated")
+	c.want("", "ETRIM account MAXLEN 0 ERASE")
+	c.wantNames("snapshot-{account}", nil)
+
+	c.add("camera Mounted")
+	c.add("snapshot-{camera} Photographed PAYLOAD door")
+	c.want("", "EERASE "+c.add("snapshot-{camera} Photographed PAYLOAD face"))
+	c.want("", "ETRIM camera MAXLEN 0 ERASE")
+	c.wantNames("snapshot-{camera}", []string{"Photographed", "$erased"})
+}
+
 func TestKeep_SnapshotsExpireAfterTheirEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		db, err := Open(t.TempDir(), Options{Buckets: 1, Partitions: 4, JournalSize: -1})

@@ -48,20 +48,28 @@ func (r *Router) isSpared(k *await.Task, p event.PartitionID, snapshots event.St
 	}
 	var last foreignCheck
 	err := r.awaitQuery(k, &event.Query{Sink: &last, Selection: event.Selection{
-		Kind: event.ScanStream, Partition: p, Stream: snapshots, To: event.NoVersion, Limit: 1, Reverse: true,
+		Kind: event.ScanStream, Partition: p, Stream: snapshots, To: event.NoVersion, Limit: checkedEvents, Reverse: true,
 	}})
 	if errors.Is(err, event.ErrCorrupt) { // that must not prevent an erasure, so the id decides
 		return false, nil
 	}
-	return last.isForeign, err
+	return last.hasForeign && !last.hasSnapshot, err
 }
 
-// A foreignCheck is a sink that applies [deletion.IsForeign].
-type foreignCheck struct{ isForeign bool }
+// checkedEvents is how many of its last events decide what a stream is. The last one alone may be erased, or may be an
+// event by which a program makes the clients ignore the snapshots before it.
+const checkedEvents = 8
 
-// Event takes the last event of the stream.
+// A foreignCheck is a sink that applies [deletion.IsForeign].
+type foreignCheck struct{ hasForeign, hasSnapshot bool }
+
+// Event takes one of the last events of the stream.
 func (c *foreignCheck) Event(ev *event.Event) bool {
-	c.isForeign = deletion.IsForeign(ev.Stream, ev.Name, ev.Metadata)
+	if deletion.IsForeign(ev.Stream, ev.Name, ev.Metadata) {
+		c.hasForeign = true
+	} else if len(ev.Payload) > 0 { // a notice or an erased event shows nothing
+		c.hasSnapshot = true
+	}
 	return true
 }
 
