@@ -7,7 +7,7 @@ import struct
 import sys
 import threading
 from collections import deque
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from uuid import uuid4
 
 import pytest
@@ -160,3 +160,12 @@ def test_a_large_write_outlasts_a_server_that_reads_nothing(db, pool):
     db.read_model("m", pool.connection, apply, prefix=stream, on_forgotten=IGNORE).catch_up()
     assert errors == [None]  # that of the timeout above
     wait_for(lambda: options_of(pool) == before)
+
+
+def test_a_loan_ends_while_the_watch_is_locked():
+    """The garbage collector ends the loan of an abandoned task, perhaps in the very thread that has the lock."""
+    watch, loan = _keepalive._Watch(), ExitStack()
+    loan.enter_context(watch.loan())
+    with watch._lock:
+        threading.Thread(target=loan.close).start()
+        wait_for(lambda: not watch._loans)

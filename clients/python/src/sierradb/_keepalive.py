@@ -89,8 +89,8 @@ class _Watch:
                 self._start()
             yield
         finally:
-            with self._lock:
-                self._loans.pop(key, None)
+            # Without the lock: the garbage collector may end an abandoned loan in a thread that holds it.
+            self._loans.pop(key, None)
 
     def add(self, driver: Any) -> None:
         """It passes over a connection that has no socket of TCP."""
@@ -111,7 +111,7 @@ class _Watch:
         while True:
             time.sleep(LOOK_EVERY)
             with self._lock:
-                if in_doubt or any(time.monotonic() - began >= LOOK_EVERY for began in self._loans.values()):
+                if in_doubt or any(time.monotonic() - began >= LOOK_EVERY for began in self._loans.copy().values()):
                     in_doubt = sum(each.examine() for each in self._sockets.values())
                     continue
                 for each in self._sockets.values():
