@@ -268,6 +268,7 @@ def test_a_snapshot_that_lacks_a_key_is_not_used(db, address, stream, caplog):
             later.load(stream, newer)
         trusting = counting({"last": {"count": 0}}, lambda state, _: state, trust_snapshots=True)
         assert later.load(stream, trusting, strict=False) == ({"last": {}}, 1)  # the aggregates stand for releases
+        assert "uses a snapshot that lacks a field" in caplog.text
 
 
 def test_a_key_that_evolve_removes_costs_one_read_of_the_stream(db, stream, caplog):

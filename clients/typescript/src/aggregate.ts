@@ -227,8 +227,10 @@ async function completed<State, E extends Events>(
   try {
     whole = await fold(connection, source, aggregate, snapshot.last.version, undefined, flaw);
   } catch (e) {
-    if (e instanceof IncompleteHistory && aggregate.trustSnapshots) return snapshot;
-    throw e;
+    if (!(e instanceof IncompleteHistory && aggregate.trustSnapshots)) throw e;
+    mistakes.warn(`trustSnapshots uses a snapshot that lacks a field of the initial state of "${revision}"; its ` +
+      'events are deleted, so check that evolve does not need that field');
+    return snapshot;
   }
   if (mistakes.removedFields.size >= revisionsMax) mistakes.removedFields.clear();
   for (const field of whole?.isComplete ? lackingIn(whole.state) : []) mistakes.removedFields.add(field);

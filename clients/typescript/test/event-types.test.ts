@@ -237,6 +237,7 @@ test('with a server', async (suite) => {
     await assert.rejects(later.load('k', newer), { code: 'INCOMPLETE', message: /lacks a field.*trustSnapshots/ });
     const trusting = new Aggregate({ initial: newer.initial(), evolve: newer.evolve, snapshot, trustSnapshots: true });
     assert.deepEqual(await later.load('k', trusting), { state: { last: {} }, version: 1 });
+    assert.match(warnings.join(), /uses a snapshot that lacks a field/);
   });
 
   await suite.test('a field that evolve sets to undefined counts as removed', async (t) => {

@@ -238,9 +238,11 @@ def _completed(
     try:
         yield from visit(commands, stream, key, whole.add, miss, None, snapshot.last.version)
     except IncompleteHistory:
-        if aggregate._trusts:
-            return snapshot
-        raise
+        if not aggregate._trusts:
+            raise
+        cause = f'trust_snapshots uses a snapshot that lacks a field of the initial state of "{aggregate._revision}"'
+        commands.strictness.hint(f"{cause}; its events are deleted, so check that evolve does not need that field")
+        return snapshot
     if len(removed) >= RECENT:
         removed.clear()
     removed |= lacking_fields(whole.state, aggregate._model, revision)
