@@ -157,21 +157,24 @@ class ReadCheck:
 
 def _in_order_of(stored: list[Any], encoded: list[Any]) -> list[Any]:
     """For each stored element, the encoded one that has most of its values, or else one that is left over."""
-    values = [_values_in(part) for part in encoded]
+    free = defaultdict(list)  # the indexes of equal elements, descending: a search looks at only one of them
+    for index in reversed(range(len(encoded))):
+        free[frozenset(_values_in(encoded[index]))].append(index)
     holders = defaultdict(set)
-    for index, own in enumerate(values):
+    for own in free:
         for value in own:
-            holders[value].add(index)
+            holders[value].add(own)
     wanted = [_values_in(part) & holders.keys() for part in stored]
     partners: dict[int, int] = {}
     # An element that has only some of the values of another must not take the partner of that.
     for at in sorted(range(len(stored)), key=lambda at: -len(wanted[at])):
         rarest = min(filter(None, map(holders.get, wanted[at])), key=len, default=None)  # so the search stays short
         if rarest:
-            _, _, index = min((-len(values[i] & wanted[at]), len(values[i]), i) for i in rarest)
-            partners[at] = index
-            for value in values[index]:
-                holders[value].remove(index)
+            *_, best = min((-len(own & wanted[at]), len(own), free[own][-1], own) for own in rarest)
+            partners[at] = free[best].pop()
+            if not free[best]:
+                for value in best:
+                    holders[value].remove(best)
     rest = (encoded[index] for index in sorted(set(range(len(encoded))) - set(partners.values())))
     return [encoded[partners[at]] if at in partners else next(rest, None) for at in range(len(stored))]
 
