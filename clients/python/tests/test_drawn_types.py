@@ -215,6 +215,14 @@ def test_a_set_of_models_is_read_in_any_order(kind, caplog):
     assert outcome(times, {"cents": 5, "extra": [{"extra": "20260331"}]}, caplog) == "refused"
 
 
+@pytest.mark.parametrize(
+    ("hint", "value"), [(int, "7"), (list[OnErrorOmit[int]], [1, "x"]), (list[dict[str, int]], [{"ada": "7"}])]
+)
+def test_an_error_names_the_field_and_not_the_key_of_its_dict(hint, value):
+    with pytest.raises(Unreadable, match=r"data\.extra "):
+        paid("model", dict[str, hint]).read(stored({"cents": 5, "extra": {"ada": value}}))
+
+
 def test_an_invalid_element_is_not_omitted(caplog):
     hint = list[OnErrorOmit[Literal["a"]]]
     assert outcome(paid("model", hint), {"cents": 5, "extra": ["a", None, "a"]}, caplog) == "read"

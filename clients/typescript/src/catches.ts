@@ -1,12 +1,12 @@
 /** Finds a stored value that a `catch` of zod has replaced. */
-import type { Catch } from './declaration.js';
+import type { Catch, Declaration } from './declaration.js';
 import { differenceOf } from './difference.js';
 import type { Reading } from './unread-fields.js';
 import { copyOf, hasParts } from './values.js';
 
 /** The name of the first such field that may not stay unread. */
 export function caughtField(
-  catches: Catch[], { json, data, decode }: Reading, maySkip: (key: string) => boolean,
+  { catches, fields }: Declaration, { json, data, decode }: Reading, maySkip: (key: string) => boolean,
 ): string | undefined {
   if (catches.length === 0 || differenceOf(json, data) === undefined) return undefined;
   const copy = copyOf(json);
@@ -16,7 +16,9 @@ export function caughtField(
     // An option of a union that does not fit has still run its catch.
     if (caught.has(stored)) return differenceOf(stored, kept) === undefined ? undefined : key;
     for (const [name, part] of hasParts(stored) ? Object.entries(stored) : []) {
-      const found = find(Array.isArray(stored) ? key : name, part, hasParts(kept) ? kept[name] : undefined);
+      if (!Array.isArray(stored) && maySkip(name)) continue;
+      const isField = !Array.isArray(stored) && (fields?.has(name) ?? true); // the key of a map may be personal data
+      const found = find(isField ? name : key, part, hasParts(kept) ? kept[name] : undefined);
       if (found !== undefined) return found;
     }
     return undefined;

@@ -13,6 +13,8 @@ export type Declaration = {
   isSymmetric: boolean;
   /** Those whose result can't depend on the value that they replace. */
   catches: Catch[];
+  /** The names of all fields, if the JSON may also have the keys of a map. */
+  fields?: Set<string> | undefined;
 };
 
 /** The definition of a `catch` of zod. */
@@ -63,12 +65,14 @@ function examine(codec: Codec<unknown>): Declaration {
   const fillsGaps = inputs.some(isGap) || all.some((one) => isGap(one) && convertsGap(one));
   const generates = (one: Definition) =>
     one.type === 'catch' || ('defaultValue' in one && variationOf(one.defaultValue, () => one.defaultValue));
+  const hasMap = all.some(({ type, catchall }) => type === 'record' || catchall !== undefined);
   return {
     isCustom,
     mayVary: isCustom || fillsGaps || all.some(generates),
     hasUnion: all.some(triesObjects),
     isSymmetric: all.every(({ type }) => symmetricTypes.includes(type)),
     catches: all.filter((one): one is Definition & Catch => one.catchValue?.length === 0),
+    fields: hasMap ? new Set(all.flatMap(({ shape }) => Object.keys(shape ?? {}))) : undefined,
   };
 }
 

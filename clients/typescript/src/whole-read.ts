@@ -50,7 +50,7 @@ export function readWhole<T>(
       'rebuilds would differ: give it a constant default, or derive it from the stored fields');
   }
   const reading = { json, data, declaration, decode, encoded: () => jsonOf(codec, data, 'data') };
-  const caught = caughtField(declarationOf(codec).catches, reading, maySkip);
+  const caught = caughtField(declarationOf(codec), reading, maySkip);
   if (caught !== undefined) {
     throw new NotWhole(`has a value in the field ${nameOf(caught)} that a catch of its schema would replace: let the ` +
       "schema accept the value, or add the field to the type's option unread");

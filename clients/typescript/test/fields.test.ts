@@ -173,6 +173,8 @@ test('a catch replaces no stored value, unless the field is unread or skippable'
     [plan, 'secret'],
     [plan.transform((name) => name.length), 'secret'],
     [z.array(plan), ['basic', 'secret']],
+    [z.record(z.string(), plan), { secret: 'new' }],
+    [z.object({}).catchall(z.array(plan)), { secret: ['new'] }],
     [z.int().optional().catch(undefined), 'secret'],
     [z.coerce.number().catch(() => 0), 'secret'],
     [z.object({ cents: z.int() }).catch({ cents: 0 }), { cents: 'secret' }],

@@ -216,8 +216,8 @@ class EventType(Generic[Data]):
             with suppress(Exception):  # a program that only reads may have no encoder
                 encoded = self._codec.encode(data)
         if model or encoded != stored:
-            aliases, omits = (model.aliases, model.omits) if model else (None, False)
-            check = ReadCheck(stored, decode, data, partial(self._may_skip, e), self._unstored, aliases, omits)
+            aliases, keys, omits = (model.aliases, model.keys, model.omits) if model else (None, (), False)
+            check = ReadCheck(stored, decode, data, partial(self._may_skip, e), self._unstored, aliases, keys, omits)
             if has_code:
                 check.read_again()
             check.compare(stored, encoded)

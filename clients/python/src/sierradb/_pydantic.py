@@ -148,6 +148,11 @@ class Declaration:
                 aliases.setdefault(frozenset(names.values()), {}).update(names)
         return aliases
 
+    @cached_property
+    def keys(self) -> frozenset[str]:
+        """The keys of JSON that stand for a field, at any depth."""
+        return frozenset(key for key, _ in self.names())
+
     def names(self) -> list[tuple[str, str]]:
         """Each name of a field, at any depth, and the key that stores the field."""
         return [pair for record in self._records() for pair in _names(record)]

@@ -57,8 +57,8 @@ def watched(value: Any, lookups: dict[int, set[object]]) -> Any:
 
 
 class ReadCheck:
-    """Checks one read, in which `decode` has made `data` of `stored`. Only a model of pydantic has `aliases`.
-    With `omits`, it may leave out the elements of a list that are invalid."""
+    """Checks one read, in which `decode` has made `data` of `stored`. Only a model of pydantic has `aliases`, and
+    the `keys` of its fields. With `omits`, it may leave out the elements of a list that are invalid."""
 
     def __init__(
         self,
@@ -68,6 +68,7 @@ class ReadCheck:
         may_skip: Callable[[str], bool],
         unstored: Container[str],
         aliases: Aliases | None,
+        keys: Container[str],
         omits: bool,
     ) -> None:
         self._stored = stored
@@ -76,6 +77,7 @@ class ReadCheck:
         self._may_skip = may_skip
         self._unstored = unstored
         self._aliases = aliases
+        self._keys = keys
         self._omits = omits
         self._lookups: dict[int, set[object]] = {}  # by the id of a stored object
         self._effective: set[object] = set()  # the fields whose null has changed the result
@@ -89,26 +91,27 @@ class ReadCheck:
         if (field := difference(self._data, again, unstored=self._unstored)) is not None:
             raise Misfit(f"data{field} {VARIES}")
 
-    def compare(self, stored: Any, encoded: Any) -> None:
-        """Takes a part of the stored JSON, and the part that the data has in its place, or None."""
+    def compare(self, stored: Any, encoded: Any, field: str = "") -> None:
+        """Takes a part of the stored JSON, and the part that the data has in its place, or None. `field` is the
+        innermost field of a model around them."""
         if type(stored) is list:
             others = encoded if type(encoded) is list else []
             try:
-                self._compare_elements(stored, others)
+                self._compare_elements(stored, others, field)
             except (Misfit, UnknownField):  # a set is encoded in an order of its own
                 ordered = _in_order_of(stored, others)
                 if all(map(is_, ordered, others)):
                     raise
-                self._compare_elements(stored, ordered)
+                self._compare_elements(stored, ordered, field)
         elif type(stored) is dict:
-            self._compare_fields(stored, encoded if type(encoded) is dict else {})
+            self._compare_fields(stored, encoded if type(encoded) is dict else {}, field)
 
-    def _compare_elements(self, stored: list[Any], encoded: list[Any]) -> None:
+    def _compare_elements(self, stored: list[Any], encoded: list[Any], field: str) -> None:
         for part, other in zip_longest(stored, encoded):
             if type(part) is dict or type(part) is list:
-                self.compare(part, other)
+                self.compare(part, other, field)
 
-    def _compare_fields(self, stored: dict[str, Any], encoded: dict[str, Any]) -> None:
+    def _compare_fields(self, stored: dict[str, Any], encoded: dict[str, Any], outer: str) -> None:
         lookups = self._lookups.get(id(stored), ())
         aliases = self._aliases.get(frozenset(encoded)) if self._aliases else None
         if aliases and len({aliases.get(key, key) for key in stored}) < len(stored):
@@ -117,15 +120,16 @@ class ReadCheck:
             kind, other = type(part), encoded.get(key)
             if part is None or (kind is type(other) and kind is not dict and kind is not list and part == other):
                 continue
+            field = key if key in self._keys else outer  # the key of a dict may be personal data
             written = key if aliases is None else aliases.get(key)
             if self._aliases is not None and written in encoded:
                 other = encoded[written]
                 if self._omits and self._may_skip(key) and _lacks_part(part, other):
                     continue  # the checks below would take the omitted element for a converted or unknown one
                 if self._omits and _omits_element(part, other) and not self._may_skip(key):
-                    raise Misfit(f"data.{name_of(key)} has an invalid element, which only the option unread may omit")
+                    raise Misfit(f"data.{name_of(field)} has an invalid element, which only the option unread may omit")
                 if _is_converted(part, other):
-                    raise Misfit(f"data.{name_of(key)} is stored with another type, so its meaning would be a guess")
+                    raise Misfit(f"data.{name_of(field)} is stored with another type, so its meaning would be a guess")
             elif part == other:
                 continue
             elif key not in lookups and not (key in encoded and (kind is dict or _ITERATED in lookups)):
@@ -135,7 +139,7 @@ class ReadCheck:
                     raise UnknownField(key)
             if kind is dict and other is None:  # a map that has got another name must not cost a read for each key
                 other = next((o for o in encoded.values() if type(o) is dict and o.keys() == part.keys()), None)
-            self.compare(part, other)
+            self.compare(part, other, field)
 
     def _has_effect(self, stored: dict[str, Any], key: str, encoded: dict[str, Any]) -> bool:
         """One read serves all objects of the event that have the same keys before and after, such as its lines."""
