@@ -1,6 +1,8 @@
 package world
 
 import (
+	"slices"
+
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/netsim"
@@ -29,6 +31,7 @@ type idleTimer struct {
 	taken       int           // of these, events that it has taken
 	pieces      int           // of scans so far, from another node and not the last
 	checks      int           // of idle buckets that have been answered so far, for merges
+	listLookups int           // that have been answered so far while a list of deletions was open
 	since       actor.Instant // when the last delivery ended
 	total       actor.Instant // idle time before that
 }
@@ -54,6 +57,14 @@ func (wr *idleTimer) notePiece(ev *actor.Event) {
 	}
 }
 
+// noteListLookup counts an event that the session has taken, if it may answer a lookup for a list of deletions.
+func (cn *Conn) noteListLookup(ev *actor.Event) {
+	_, isLookup := ev.Body.(*replica.Lookup)
+	if isLookup && slices.ContainsFunc(cn.Waiting, func(req *Request) bool { return req.Listing != nil }) {
+		cn.idle.listLookups++
+	}
+}
+
 // at returns the idle time up to now.
 func (wr *idleTimer) at(now actor.Instant) actor.Instant {
 	if wr.deliveries > 0 {
@@ -72,7 +83,7 @@ func (ck *latencyChecker) checkLatency(req *Request) *model.Violation {
 	ck.Checked("D8 liveness")
 	waited, most := wr.at(ck.Sched.Now())-req.idleBefore,
 		LatencyMax(ck.Knobs, wr.eventsShown-req.eventsBefore, wr.posted-req.takenBefore)+req.blockedAhead
-	most += actor.Instant(ck.catchUpReads(req)) * LatencyMax(ck.Knobs, 0, 0)
+	most += actor.Instant(ck.furtherReads(req)) * LatencyMax(ck.Knobs, 0, 0)
 	most += actor.Instant(wr.pieces-req.piecesBefore) * 2 * hopMax(ck.Knobs) // each is asked for, and answered
 	ck.Peak("latency, % of its bound", uint64(waited), uint64(most))
 	if waited > most {
@@ -174,7 +185,7 @@ func (ck *latencyChecker) checkWait(req *Request) *model.Violation {
 	if len(w.Machines) > 1 {
 		most += readIndexTicks * ReplicaTick
 	}
-	catchUp := actor.Instant(ck.catchUpReads(req)) * (2*most + backlogMax(ck.Knobs, 0, 0))
+	further := actor.Instant(ck.furtherReads(req)) * (2*most + backlogMax(ck.Knobs, 0, 0))
 	rechecked := actor.Instant(0)
 	if req.Pulled != nil && len(w.Machines) > 1 { // each check is a read, and one that fails is followed by another
 		rechecked = 2 * most * actor.Instant(cn.idle.checks-cn.oldestChecks)
@@ -209,7 +220,7 @@ func (ck *latencyChecker) checkWait(req *Request) *model.Violation {
 		piece += replica.RoundTripMax
 	}
 	most += cn.Machine.Checkers.delays.undecidedSince(cn.oldest) + actor.Instant(cn.idle.pieces-cn.oldestPieces)*piece
-	most += cn.Machine.Checkers.delays.catchingUpSince(cn.oldest) + rechecked + catchUp
+	most += cn.Machine.Checkers.delays.catchingUpSince(cn.oldest) + rechecked + further
 	if waited > most {
 		waited -= cn.Machine.Checkers.delays.waitForTurn(req, cn.oldest, most+max(ck.Sched.Now()-cn.oldest-waited, 0))
 		waited = max(waited, 0)
@@ -279,4 +290,10 @@ func (ck *latencyChecker) catchUpReads(req *Request) int {
 		return 0
 	}
 	return ck.Knobs.Buckets
+}
+
+// furtherReads adds to catchUpReads the lookups that a page of a list of deletions makes one after the other. Only the
+// answered ones count, so a page that is stuck gains nothing by it.
+func (ck *latencyChecker) furtherReads(req *Request) int {
+	return ck.catchUpReads(req) + req.Conn.idle.listLookups - req.lookupsBefore
 }

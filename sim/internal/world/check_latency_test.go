@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
+	"sierradb/node/replica"
 	"sierradb/sim/internal/model"
 )
 
@@ -30,6 +31,15 @@ func TestCheck_Wait(t *testing.T) {
 	f(limit+k.AppendTimeout+ReplicaTick+1, true, "D8 liveness", same)
 	f(limit+1, false, "", func(m *Handmade) { m.World.Machines[0].Stopping = true })
 	f(limit+1, false, "", func(m *Handmade) { m.Conn.oldestIdle++ })
+	lookUp := func(listing *Listing) func(*Handmade) {
+		return func(m *Handmade) {
+			m.Conn.Waiting = []*Request{{Listing: listing}}
+			m.Conn.noteListLookup(&actor.Event{Body: new(replica.Lookup)})
+		}
+	}
+	f(2*limit, true, "", lookUp(new(Listing)))
+	f(2*limit, true, "D8 liveness", lookUp(nil))
+	f(4*limit, true, "D8 liveness", lookUp(new(Listing)))
 
 	m := newHandmade(t)
 	m.World.RunUntil(10, func() bool { return false })
