@@ -12,9 +12,9 @@ export function caughtField(
   const copy = copyOf(json);
   const caught = caughtIn(catches, () => decode(copy));
   const find = (key: string, stored: unknown, kept: unknown): string | undefined => {
-    if (stored === null || maySkip(key)) return undefined;
+    if (stored === null) return undefined;
     // An option of a union that does not fit has still run its catch.
-    if (caught.has(stored)) return differenceOf(stored, kept) === undefined ? undefined : key;
+    if (caught.has(stored)) return maySkip(key) || differenceOf(stored, kept) === undefined ? undefined : key;
     for (const [name, part] of hasParts(stored) ? Object.entries(stored) : []) {
       if (!Array.isArray(stored) && maySkip(name)) continue;
       const isField = !Array.isArray(stored) && (fields?.has(name) ?? true); // the key of a map may be personal data

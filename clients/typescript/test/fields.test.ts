@@ -190,6 +190,7 @@ test('a catch replaces no stored value, unless the field is unread or skippable'
       assert.equal(faultOf(codec, data, {}, { $skippable: ['extra'] }), '');
     }
   }
+  assert.match(faultOf(z.object({ plan }), { plan: 'new', data: 1 }, { unread: ['data'] }), /field plan that a catch/);
   assert.equal(plan.parse('secret'), 'other');
 });
 
