@@ -54,7 +54,7 @@ var EKeep = Module{
 				"- It applies to streams of a group with AFTER DUE, whose jobs it could cancel. Raising the limits of an " +
 				"existing policy is allowed.\n" +
 				"- It lacks a MAXAGE or MAXLEN that the policy which it replaces has.\n" +
-				"- Its MAXAGE looks like hours or days in seconds, as 3600 and 2592000 do. DRYRUN fails for that, too.",
+				"- Its MAXAGE looks like hours or days in seconds, as 3600 and 2592000 do.",
 			"You can always repeat a stored policy, or remove one, without FORCE. The checks don't see a policy or group " +
 				"that another client sets at the same moment.",
 			"MAXAGE also deletes a [snapshot](../guides/aggregates.md#snapshots) of an aggregate, once all events that the " +

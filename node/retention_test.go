@@ -134,7 +134,7 @@ func TestKeep_RefusesAnAgeInSeconds(t *testing.T) {
 	for _, seconds := range []int{3600, day / 2, day, 7 * day, 30 * day, 90 * day, 100 * day, 365 * day, 3650 * day} {
 		c.want(refusal, "EKEEP PREFIX a- MAXAGE "+strconv.Itoa(seconds))
 	}
-	c.want(refusal, "EKEEP PREFIX a- MAXAGE 86400 DRYRUN")
+	c.want("", "EKEEP PREFIX a- MAXAGE 86400 DRYRUN") // the clients have no FORCE for a dry run
 	for _, millis := range []int{1000, 1500, 18_000, 90_000, 900_000, 3 * 3600_000, day * 1000, 365 * day * 1000} {
 		c.want("", "EKEEP PREFIX a- MAXAGE "+strconv.Itoa(millis))
 	}

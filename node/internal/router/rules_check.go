@@ -45,7 +45,7 @@ func (r *Router) checkRule(env *actor.Env, f *deleting) error {
 			return f.streamsErr
 		}
 	}
-	if d.Kind == event.TryRule && ofUnit == nil { // its reply names the other conflicts
+	if d.Kind == event.TryRule { // it deletes nothing, and its reply names the conflicts
 		return nil
 	}
 	if r.Format() >= segment.Format8 {
