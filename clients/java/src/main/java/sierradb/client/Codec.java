@@ -3,6 +3,7 @@ package sierradb.client;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.function.Predicate;
+import java.util.function.UnaryOperator;
 
 /**
  * Turns the data of an {@link EventType}, or the state of an {@link Aggregate}, into JSON and back.
@@ -87,11 +88,14 @@ public final class Codec<T> {
     private final Conversion<T, String> toJson;
     private final ReportingDecoder<T> fromJson;
     private final boolean isReporting;
+    private final UnaryOperator<String> storedName;
 
-    private Codec(Conversion<T, String> toJson, ReportingDecoder<T> fromJson, boolean isReporting) {
+    private Codec(Conversion<T, String> toJson, ReportingDecoder<T> fromJson, boolean isReporting,
+            UnaryOperator<String> storedName) {
         this.toJson = Objects.requireNonNull(toJson, "toJson");
         this.fromJson = Objects.requireNonNull(fromJson, "fromJson");
         this.isReporting = isReporting;
+        this.storedName = Objects.requireNonNull(storedName, "storedName");
     }
 
     /**
@@ -105,7 +109,7 @@ public final class Codec<T> {
         return new Codec<>(toJson, (json, report) -> {
             report.needsComparison = true;
             return fromJson.apply(json);
-        }, false);
+        }, false, UnaryOperator.identity());
     }
 
     /**
@@ -114,12 +118,27 @@ public final class Codec<T> {
      * @param <T> the type of the values
      */
     public static <T> Codec<T> reporting(Conversion<T, String> toJson, ReportingDecoder<T> fromJson) {
-        return new Codec<>(toJson, fromJson, true);
+        return new Codec<>(toJson, fromJson, true, UnaryOperator.identity());
+    }
+
+    /**
+     * Returns this codec with the names of its fields in JSON, so that a wrong name in {@link EventType#skippable} is
+     * refused.
+     *
+     * @param storedName gets the name of a field in the program's classes, at any depth. It returns its argument if
+     *     there is no such field, or if any field is stored under that name.
+     */
+    public Codec<T> storedNames(UnaryOperator<String> storedName) {
+        return new Codec<>(toJson, fromJson, isReporting, storedName);
     }
 
     /** Returns this codec for events, whose unknown fields are for the client to judge. */
     Codec<T> forEvents() {
-        return new Codec<>(toJson, RefusedFields.hiddenFrom(fromJson), isReporting);
+        return new Codec<>(toJson, RefusedFields.hiddenFrom(fromJson), isReporting, storedName);
+    }
+
+    String storedNameOf(String field) {
+        return storedName.apply(field);
     }
 
     boolean isReporting() {

@@ -67,6 +67,7 @@ public final class EventType<T> {
     private Set<String> skippable = Set.of();
     private Set<String> unstored = Set.of();
     private byte[] metadata = {}; // of a new event
+    private volatile boolean isSkippableChecked;
 
     private EventType(String name, Codec<T> codec) {
         this.name = name;
@@ -183,14 +184,29 @@ public final class EventType<T> {
      * Returns an event to append. It keeps its schema and its skippable fields, whichever metadata it gets later.
      *
      * @throws Codec.MisfitException if a field would not come back from the codec as it is, unless that field is
-     *     {@link #unstored} or transient
+     *     {@link #unstored} or transient, or if {@link #skippable} names a field that is stored under another name
      */
     public NewEvent of(String stream, T data) {
         if (codec == null) {
             throw new IllegalArgumentException("only forget appends the notice; for a test, make it with NewEvent.of");
         }
         byte[] payload = encode(Objects.requireNonNull(data, "data"));
+        if (!isSkippableChecked) {
+            checkSkippable();
+        }
         return NewEvent.typed(stream, this, payload, metadata, tags.apply(data));
+    }
+
+    /** Only the readers of an older release would notice a wrong name, in events that are already stored. */
+    private void checkSkippable() {
+        for (String field : skippable) {
+            String stored = codec.storedNameOf(field);
+            if (!skippable.contains(stored)) {
+                throw new Codec.MisfitException(name + " stores the field " + field + " as \"" + stored
+                        + "\": list that name in skippable");
+            }
+        }
+        isSkippableChecked = true;
     }
 
     private byte[] encode(T data) {

@@ -87,9 +87,10 @@ public final class Codecs {
     public static <T> Codec<T> codecOf(Class<T> type) {
         ObjectReader reader = JSON.readerFor(type);
         Codec.Conversion<T, String> toJson = JSON.writerFor(type)::writeValueAsString;
-        return Declarations.reportsUnknownFields(type)
+        Codec<T> codec = Declarations.reportsUnknownFields(type)
                 ? Codec.reporting(toJson, (json, report) -> read(Reporter.reportingTo(report, reader), json))
                 : Codec.of(toJson, json -> read(reader, json));
+        return codec.storedNames(field -> StoredNames.find(JSON, type, field));
     }
 
     private static <T> T read(ObjectReader reader, String json) {

@@ -99,7 +99,7 @@ final class Declarations {
     }
 
     /** Returns the types whose annotations and fields a type inherits, and those that may stand in its place. */
-    private static Stream<Class<?>> relativesOf(Class<?> type) {
+    static Stream<Class<?>> relativesOf(Class<?> type) {
         List<Class<?>> relatives = new ArrayList<>(List.of(type.getInterfaces()));
         relatives.add(Objects.requireNonNullElse(type.getSuperclass(), Object.class));
         if (type.isSealed()) {
@@ -137,7 +137,7 @@ final class Declarations {
                 || kind.isAnnotationPresent(JacksonAnnotationsInside.class));
     }
 
-    private static boolean isOfJdk(Class<?> type) {
+    static boolean isOfJdk(Class<?> type) {
         return type.getClassLoader() == null || type.getClassLoader() == ClassLoader.getPlatformClassLoader();
     }
 }
