@@ -274,6 +274,22 @@ def test_skippable_refuses_a_name_that_is_not_the_stored_one(data, options):
     assert EventType("Sent", type(data), skippable=["giftNote"], **options).new("s", data).skippable == ("giftNote",)
 
 
+class Contact(BaseModel):
+    name: str | None = None
+    phone: str | None = None
+
+
+class Contacts(BaseModel):
+    all: list[Contact] = []
+    note: str = ""
+
+
+@pytest.mark.parametrize("options", [{}, {"schema": 2, "upcasters": {1: Contacts.model_validate}}])
+def test_a_field_that_is_not_stored_is_read_as_unset(options):
+    value = {"all": [{"name": "Ann"}, {"phone": None}]}
+    assert EventType("Issued", Contacts, **options).read(stored(value)).model_dump(exclude_unset=True) == value
+
+
 def test_a_field_that_the_code_looks_up_is_not_withheld_from_it():
     upcasters = {1: lambda old: Item(**old, count=old.get("pieces", 1))}
     with pytest.raises(Unreadable, match="correct the upcaster"):

@@ -8,7 +8,7 @@ from functools import lru_cache, partial
 from typing import Any, Generic
 
 from ._codec import CHANGES, Codec, Data, Form, Misfit, UnknownField, codec_of
-from ._difference import Times, difference
+from ._difference import Times, difference, is_identical
 from ._events import (
     SKIPPABLE,
     Error,
@@ -212,6 +212,8 @@ class EventType(Generic[Data]):
         encoded = None
         if schema != self._schema:
             encoded, result = self._round_trip(data)
+            if self._model and is_identical(data, result):
+                result = data  # in the copy, pydantic would count each field as set
         else:
             with suppress(Exception):  # a program that only reads may have no encoder
                 encoded = self._codec.encode(data)
