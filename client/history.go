@@ -34,7 +34,8 @@ func (c *Client) visitHistory(
 			return nil
 		}
 		next = min(version-1, until) + 1
-		return v.onDeleted(fmt.Sprintf("the events of the stream %q before version %d are trimmed", s.ID, version))
+		const gap = "the events of the stream %q before version %d are trimmed or forgotten"
+		return v.onDeleted(fmt.Sprintf(gap, s.ID, version))
 	}
 	visit := func(e *Event) error {
 		err := skipTo(e.Version)

@@ -43,7 +43,7 @@ export async function visitHistory<E extends Events>(
   }
   const skipTo = (version: number) => {
     if (version <= next || next > until) return;
-    visitor.onDeleted(`the events of the stream "${source.stream}" before version ${version} are trimmed`);
+    visitor.onDeleted(`the events of the stream "${source.stream}" before version ${version} are trimmed or forgotten`);
     next = version;
   };
   for (;;) {

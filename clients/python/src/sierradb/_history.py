@@ -34,7 +34,7 @@ def visit(
 
     def skip_to(version: int) -> int:
         if version > start and start <= until:
-            on_deleted(f'the events of the stream "{stream}" before version {version} are trimmed')
+            on_deleted(f'the events of the stream "{stream}" before version {version} are trimmed or forgotten')
         return max(start, version)
 
     while True:

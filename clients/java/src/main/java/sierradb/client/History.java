@@ -101,7 +101,7 @@ final class History {
     private void skipTo(long version) {
         if (version > next && next <= until) {
             checkAllowed("the events of the stream \"" + stream.id() + "\" before version " + version
-                    + " are trimmed");
+                    + " are trimmed or forgotten");
             next = version;
         }
     }
