@@ -97,7 +97,7 @@ func (m *ReadModel) checkGained(ctx context.Context, gained []string, position, 
 			return err
 		}
 		if e != nil {
-			return m.refusal(change + describeEvent(e) + ": " + rebuild)
+			return m.refusal(change + describeEvent(e) + ", and has skipped that or another of its type: " + rebuild)
 		}
 		m.searched.Store(list, plain)
 	}

@@ -68,7 +68,7 @@ export class FilterCheck {
     const change = `has gained ${list}, and its checkpoint has passed`;
     const start = this.#searched.get(list) ?? '';
     const passed = start !== plain && (await this.#firstEvent(node, gained, start, plain));
-    if (passed) throw this.#refusal(`${change} ${described(passed)}: ${rebuild}`);
+    if (passed) throw this.#refusal(`${change} ${described(passed)}, and has skipped that or another of its type: ${rebuild}`);
     this.#searched.set(list, plain);
     if (this.#model.projector.isExhaustive) return;
     // The statement changes nothing once an old instance has moved the checkpoint, perhaps past such an event.

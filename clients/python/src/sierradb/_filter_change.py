@@ -70,7 +70,7 @@ class FilterCheck:
         change, plain = f"has gained {', '.join(gained)}, and its checkpoint has passed", refilter(position)
         start = self._searched.get(gained, "")
         if start != plain and (e := await self._first_event(gained, start, plain, ask)):
-            raise self._refusal(f"{change} {described(e)}: {_REBUILD}")
+            raise self._refusal(f"{change} {described(e)}, and has skipped that or another of its type: {_REBUILD}")
         self._searched[gained] = plain
         if not self._projection.is_exhaustive:
             # The statement changes nothing once an old instance has moved the checkpoint, perhaps past such an event.

@@ -94,7 +94,8 @@ final class FilterChange {
         Position start = searched.getOrDefault(gained, Position.START);
         Optional<Event> passed = start.equals(plain) ? Optional.empty() : firstEvent(gained, start, plain, via);
         if (passed.isPresent()) {
-            throw refusal(change + ModelRunner.describe(passed.get()) + ": " + REBUILD);
+            throw refusal(change + ModelRunner.describe(passed.get())
+                    + ", and has skipped that or another of its type: " + REBUILD);
         }
         searched.put(gained, plain);
         if (!projection.isExhaustive()) {
