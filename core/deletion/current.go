@@ -64,6 +64,11 @@ func (c *Current) TryIsErased(a *vfs.Attempt, ev *event.Event, at event.Place) (
 	return askNewest(c, func(s *Set) (bool, error) { return s.TryIsErased(a, ev, at) })
 }
 
+// ErasedBelow is [Set.ErasedBelow].
+func (c *Current) ErasedBelow(p event.PartitionID, stream event.StreamKey) (event.Version, error) {
+	return askNewest(c, func(s *Set) (event.Version, error) { return s.ErasedBelow(p, stream) })
+}
+
 // askNewest returns the answer of the newest deletions, or the zero value if there are none.
 func askNewest[T any](c *Current, ask func(*Set) (T, error)) (answer T, err error) {
 	for s := c.set.Load(); s != nil; {

@@ -36,6 +36,17 @@ func (s *Set) TryIsErased(a *vfs.Attempt, ev *event.Event, at event.Place) (bool
 	return s.list.isErased(a, Numbered{ev.Partition, ev.Sequence}, MarkOf(at))
 }
 
+// ErasedBelow returns the version below which a [TrimErase] has taken the events of a stream. With an error it may be
+// too low.
+func (s *Set) ErasedBelow(p event.PartitionID, stream event.StreamKey) (event.Version, error) {
+	b, err := s.list.bounds(nil, p, stream, 0)
+	below := max(b.erased, s.State.trimOf(p, stream).erased)
+	if s.sealed != nil {
+		below = max(below, s.sealed.trimOf(p, stream).erased)
+	}
+	return below, err
+}
+
 // HasErased is [Set.TryIsErased] for a state.
 func (s *State) HasErased(ev *event.Event) bool {
 	return s.HasTrimErased(ev) || s.IsErased(Numbered{ev.Partition, ev.Sequence})

@@ -70,7 +70,7 @@ func (g *Group) Pass(r event.Receipt) {
 	}
 	s := e.stream
 	if !e.ackedLate {
-		g.missed++
+		g.missed += g.missedAmong(s.partition, s.key, e.version, e.version+1)
 	}
 	g.finish(e)
 	if current {

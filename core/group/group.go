@@ -31,7 +31,8 @@
 //
 // The head is the place of the last event that was offered. To deal is to hand out events to a consumer. A holder is
 // the connection of a consumer. A receipt is current while its lease lasts, and late afterwards. An event is finished
-// when it is acknowledged, parked or trimmed. An event is missed if it was trimmed before it was acknowledged.
+// when it is acknowledged, parked or trimmed. An event is missed if it was trimmed before it was acknowledged,
+// unless a trim has also erased it: an erasure is deliberate, and no fault of the group.
 package group
 
 import (
@@ -44,6 +45,9 @@ type Options struct {
 	*event.Group
 	Window int    // how many open events are kept; a Progress may have twice as many entries
 	Lease  uint32 // leases are counted from this random number, so that the leases of another leader don't match
+
+	// ErasedBelow returns the version below which a trim has erased the events of a stream. It may be nil.
+	ErasedBelow func(event.PartitionID, event.StreamKey) event.Version
 }
 
 // Group is the state of a consumer group in one bucket.

@@ -206,13 +206,13 @@ func (g *Group) Holds(from uint64, n int) []Hold {
 
 // DiscardDeleted discards a parked event that is trimmed or erased, so that its stream goes on. It returns false if the
 // event has to stay parked for now: see [Group.DiscardSome].
-func (g *Group) DiscardDeleted(number uint64, fate event.Fate) bool {
+func (g *Group) DiscardDeleted(number uint64, ev *event.Event) bool {
 	if !g.IsParked(number) {
 		return true
 	}
 	isDiscarded := g.DiscardSome(number)
-	if isDiscarded && fate == event.Trimmed {
-		g.missed++
+	if isDiscarded && ev.Fate == event.Trimmed {
+		g.missed += g.missedOf(ev)
 	}
 	return isDiscarded
 }

@@ -36,7 +36,7 @@ func (g *Group) Offer(ev Event) {
 	if ev.Fate == event.Trimmed {
 		// If the stream has a rest, the event is counted when that rest is read again.
 		if s := g.findStream(ev.Event); s == nil || s.rest == nil {
-			g.countMissed(1, ev.Place)
+			g.countMissed(g.missedOf(ev.Event), ev.Place)
 			return
 		}
 	}
@@ -83,6 +83,19 @@ func (g *Group) wants(ev *event.Event) bool {
 func (g *Group) hasPrefix(stream string) bool {
 	begins := func(prefix string) bool { return strings.HasPrefix(stream, prefix) }
 	return begins(g.opts.Filter.Prefix) || slices.ContainsFunc(g.opts.Filter.OtherPrefixes, begins)
+}
+
+// missedAmong returns how many trimmed events of a stream count as missed, from a version up to the version end.
+func (g *Group) missedAmong(p event.PartitionID, stream event.StreamKey, from, end event.Version) uint64 {
+	if from < end && g.opts.ErasedBelow != nil {
+		from = max(from, g.opts.ErasedBelow(p, stream))
+	}
+	return uint64(end - min(end, from))
+}
+
+// missedOf returns 1 if a trimmed event counts as missed, and otherwise 0.
+func (g *Group) missedOf(ev *event.Event) uint64 {
+	return g.missedAmong(ev.Partition, event.StreamKey{Key: ev.Key, ID: ev.Stream}, ev.Version, ev.Version+1)
 }
 
 // countMissed counts n trimmed events up to a place. The head of a later Progress must not be before that place, or the

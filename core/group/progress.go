@@ -136,7 +136,7 @@ func (g *Group) Restore(o *Open, ev Event, now, age actor.Instant) {
 	case o.Rest:
 		g.restoreRest(s, o, ev)
 	case ev.Fate == event.Trimmed:
-		g.missed++
+		g.missed += g.missedOf(ev.Event)
 	default:
 		g.restoreEvent(s, o, ev, now, age)
 	}

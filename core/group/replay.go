@@ -126,7 +126,7 @@ func (g *Group) Reopen(number uint64, ev Event) {
 		return
 	}
 	if ev.Fate == event.Trimmed {
-		g.missed++
+		g.missed += g.missedOf(ev.Event)
 		return
 	}
 	s := g.ensureStream(ev.Event)

@@ -144,10 +144,9 @@ func (g *Group) Refill(ev Event) bool {
 		g.endRest(s)
 		return false
 	}
-	trimmedBefore := ev.Version - min(ev.Version, s.rest.from)
-	g.countMissed(uint64(trimmedBefore), ev.Place)
+	g.countMissed(g.missedAmong(s.partition, s.key, s.rest.from, ev.Version), ev.Place)
 	if ev.Fate == event.Trimmed {
-		g.countMissed(1, ev.Place)
+		g.countMissed(g.missedOf(ev.Event), ev.Place)
 	}
 	s.rest.from = ev.Version + 1
 	if g.wants(ev.Event) {
@@ -171,7 +170,7 @@ func (g *Group) Refilled(key event.StreamKey, next event.Version) {
 // advanceRest lets a rest begin at the version to, because the log no longer has the earlier events of that rest.
 func (g *Group) advanceRest(s *stream, to event.Version) {
 	end := min(to, s.rest.end)
-	g.countMissed(uint64(end-min(end, s.rest.from)), g.head)
+	g.countMissed(g.missedAmong(s.partition, s.key, s.rest.from, end), g.head)
 	s.rest.from = max(s.rest.from, to)
 }
 

@@ -21,7 +21,7 @@ func (g *Group) Prune(fateOf func(*event.Event, event.Place) (event.Fate, error)
 			ev.Sequence = e.Sequence
 			// After an error the event stays, and its fate is checked again at its delivery.
 			if fate, _ := fateOf(&ev, e.place); fate == event.Trimmed {
-				g.missed++
+				g.missed += g.missedOf(&ev)
 				g.finish(e)
 			} else {
 				kept = append(kept, e)

@@ -104,7 +104,7 @@ func (t *table) discardDeleted(k *await.Task, holds []group.Hold) {
 		read++
 		if ev.Fate != event.Kept {
 			k.Hooks.Sometimes("coordinator: parked event deleted")
-			isComplete = t.group.DiscardDeleted(number, ev.Fate) && isComplete
+			isComplete = t.group.DiscardDeleted(number, ev.Event) && isComplete
 		}
 	})
 	t.isCheckingHolds = false

@@ -125,6 +125,7 @@ func (t *table) readProgress(k *await.Task) (payload []byte, next uint64, err er
 // restore makes the group from a progress, or with dueHead if none is stored. It fails if an open event can't be read.
 func (t *table) restore(k *await.Task, p *group.Progress, dueHead event.DueKey) error {
 	o := group.Options{Group: t.def, Window: group.WindowFor(t.opts.DataMax), Lease: uint32(k.Rand.Uint64())}
+	o.ErasedBelow = t.erasedBelow
 	if k.Hooks.Buggify("dealer/small-window") {
 		o.Window = 4
 	}

@@ -71,6 +71,14 @@ func (t *table) pruneTrimmed(s *replica.Survey) {
 	}
 }
 
+// erasedBelow is [group.Options.ErasedBelow].
+func (c *Coordinator) erasedBelow(p event.PartitionID, stream event.StreamKey) (below event.Version) {
+	if c.deletions != nil {
+		below, _ = c.deletions.ErasedBelow(p, stream) // after an error, the events count as missed
+	}
+	return below
+}
+
 // isFull reports whether delayed events or held streams leave the group no room. If leased events take the room, the
 // group only has a backlog.
 func (t *table) isFull() bool {

@@ -76,6 +76,51 @@ func TestTrimmed_CountsAsMissedOnce(t *testing.T) {
 	}
 }
 
+// TestErasedStream_IsNotMissed: an erasure is deliberate, so only the later event that a plain trim takes is missed.
+func TestErasedStream_IsNotMissed(t *testing.T) {
+	for _, where := range []string{"unread", "ready", "leased", "stored", "delayed", "holding", "replayed"} {
+		r := newRig(t)
+		missed := uint64(1)
+		if where == "holding" {
+			r.startUpgraded(0)
+			missed = 0 // the group has not read the events behind the hold
+		}
+		var first event.Dealt
+		if where != "unread" {
+			first = r.ask(dealing(1)).Answer.Dealt[0]
+		}
+		fail := about(wire.OpFail, first)
+		fail.Time, fail.Park = idleMax, where == "holding" || where == "replayed"
+		switch where {
+		case "ready":
+			r.ask(about(wire.OpReturn, first))
+		case "stored", "delayed", "holding", "replayed":
+			r.ask(fail)
+			r.pass(2 * saveEvery)
+		}
+		r.record(deletion.Record{Kind: deletion.TrimErase, Firsts: []deletion.First{
+			{Stream: event.StreamKey{ID: "s"}, Version: 2},
+		}})
+		r.trim("s", 3)
+		switch where {
+		case "leased":
+			r.ask(about(wire.OpPass, first))
+		case "stored":
+			r.startCoordinator(ID(0))
+		case "replayed":
+			r.ask(wire.GroupAsk{Op: wire.OpReplay})
+		}
+		for range 2 {
+			r.state()
+			r.pass(2 * saveEvery)
+			if s := r.state(); s.Missed != missed || s.Lag != 0 {
+				t.Errorf("%s: the state is %+v", where, s)
+			}
+			r.startCoordinator(ID(0))
+		}
+	}
+}
+
 func TestTrimmed_IsNotAnnounced(t *testing.T) {
 	r := newDelayedRig(t, "t")
 	r.appendTo("t1")

@@ -108,10 +108,15 @@ func (t *Team) checkMissed(g *groupModel, asked uint64, missed int) *model.Viola
 			if !r.Trimmed.Happened() || !all && !g.hasPrefix(r) {
 				continue
 			}
+			isErasedAtOnce := r.TrimErased.Holds() && r.TrimErased == r.Trimmed
+			if isErasedAtOnce && !all {
+				continue
+			}
 			most++
 			if g.left[r.StreamKey()] || g.delayed[r.StreamKey()] || t.mayBeHeld(g, r) || all && t.w.Knobs.MemoryBudget > 0 {
 				most++
-			} else if f := g.fate(r); g.wants(r) && r.Trimmed.Step < asked && !f.mayBeDone() && !f.mayBeParked() {
+			} else if f := g.fate(r); g.wants(r) && r.Trimmed.Step < asked && !f.mayBeDone() && !f.mayBeParked() &&
+				!r.TrimErased.Happened() {
 				least++
 			}
 		}
