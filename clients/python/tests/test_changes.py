@@ -266,6 +266,7 @@ def test_a_category_is_renamed(store, server, tmp_path):
     store.append("guest-1", "Noted", {"stream": "booking-1"})
     for _ in range(3):
         reprice("booking-gone")
+        reprice("{booking-1}cart")  # it keeps its id, and so must its snapshots
     store.append("booking-own-key", "Noted", partition_key=(key := uuid4()))
     target = Server(tmp_path / "new")
     try:
@@ -284,6 +285,9 @@ def test_a_category_is_renamed(store, server, tmp_path):
             repeat_deletions(renamed, tmp_path)
             run_block("new:9090 rest.jsonl", tmp_path, addresses)
             assert content(renamed, "reservation-") == content(store, "booking-")
+            assert list(renamed.read("snapshot-{booking-1}cart"))
+            for db in store, renamed:
+                db.forget("{booking-1}cart")
             assert content(renamed, "snapshot-{reservation-") == content(store, "snapshot-{booking-") != {}
             assert content(renamed, "guest-") == content(store, "guest-")
             assert not [*renamed.streams("booking-"), *renamed.streams("snapshot-{booking-")]
