@@ -168,6 +168,18 @@ func TestImport_AcceptsAGapThatTheTargetShows(t *testing.T) {
 	f("Moved")
 }
 
+func TestImport_RefusesAStreamThatCameAndWentBetweenPieces(t *testing.T) {
+	t.Chdir(t.TempDir())
+	source, target := servingCustomer(t), servingCustomer(t)
+	first := exportedWithFrame(t, source)
+	do(t, source, "EAPPEND", "cart", "Made")
+	do(t, source, "ETRIM", "cart", "MAXLEN", 0)
+	do(t, source, "EAPPEND", "other", "Made")
+	second := exportedAfter(t, source, first)
+	importLines(t, target, second, cmdline.ExitError, `1 stream ("cart")`)
+	importLines(t, target, second, cmdline.ExitOK, "1 event appended", "--accept-gaps")
+}
+
 func TestImport_RefusesAnErasedEventAtTheEndOfTheTarget(t *testing.T) {
 	t.Chdir(t.TempDir())
 	source, target := servingCustomer(t), servingCustomer(t)

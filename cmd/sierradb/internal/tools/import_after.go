@@ -18,7 +18,11 @@ func (c *importCall) checkFrameLine(ctx context.Context, db *client.Client, l fr
 	case l.End != nil:
 		return c.checkIncomplete(ctx, db, l.End.Gaps)
 	case l.Export == nil:
-		return withLoginAdvice(checkDeleted(ctx, db, l.Deleted))
+		if err := checkDeleted(ctx, db, l.Deleted); err != nil {
+			return withLoginAdvice(err)
+		}
+		gaps, err := unknownStreams(ctx, db, l.Deleted)
+		return c.refuseGaps(gaps, err)
 	}
 	if err := checkEarlierImport(ctx, db, l.Export.After); err != nil {
 		return withLoginAdvice(err)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"sierradb/client"
+	"sierradb/core/deletion"
 )
 
 // wrongState is what follows if a store has a stream without some of its events.
@@ -16,6 +17,11 @@ func (c *importCall) checkIncomplete(ctx context.Context, db *client.Client, lis
 	if err == nil && c.continues {
 		gaps, err = hiddenGaps(ctx, db, gaps)
 	}
+	return c.refuseGaps(gaps, err)
+}
+
+// refuseGaps takes the result of a search for gaps that the target can't show.
+func (c *importCall) refuseGaps(gaps gapList, err error) error {
 	switch {
 	case err != nil || gaps.IsZero():
 		return withLoginAdvice(err)
@@ -71,4 +77,27 @@ func hiddenGaps(ctx context.Context, db *client.Client, listed gapList) (gapList
 		return gapList{}, fmt.Errorf("the version of stream %q: %w", listed.Streams[failed].Stream, err)
 	}
 	return hidden, nil
+}
+
+// unknownStreams returns the streams that the source has deleted entirely, and that the target has never had. The
+// target would take them for new ones.
+func unknownStreams(ctx context.Context, db *client.Client, deleted []deletedRef) (unknown gapList, _ error) {
+	var emptied []streamRef
+	var commands [][]any
+	for _, d := range deleted {
+		if d.ID == nil && d.Before == nil && !deletion.IsSnapshots(d.Stream) {
+			emptied = append(emptied, d.streamRef)
+			commands = append(commands, []any{"ESVER", d.Stream, "PARTITION_KEY", d.key()})
+		}
+	}
+	failed, err := doAll(ctx, db, commands, func(i int, last client.Value) {
+		if last.IsNull() {
+			unknown.Count++
+			unknown.Streams = append(unknown.Streams, streamGap{streamRef: emptied[i]})
+		}
+	})
+	if err != nil {
+		return gapList{}, fmt.Errorf("the version of stream %q: %w", emptied[failed].Stream, err)
+	}
+	return unknown, nil
 }
