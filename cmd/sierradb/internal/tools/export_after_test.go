@@ -189,6 +189,20 @@ func TestImport_RefusesAnErasedEventAtTheEndOfTheTarget(t *testing.T) {
 	importLines(t, target, exportedAfter(t, source, first), cmdline.ExitError, customerHasGaps)
 }
 
+// A decision passes over erased events, but must fail for trimmed ones.
+func TestExportAfter_ListsATrimBeforeAnErasedEventAsATrim(t *testing.T) {
+	t.Chdir(t.TempDir())
+	source := servingCustomer(t)
+	first := exportedWithFrame(t, source)
+	do(t, source, "EERASE", movedID(2))
+	do(t, source, "ETRIM", "customer", "MAXLEN", 2)
+	customer := streamRef{Stream: "customer"}
+	want := []deletedRef{{streamRef: customer, ID: new(movedID(2))}, {streamRef: customer, Before: new(movedID(1))}}
+	if got := deletedIn(exportedAfter(t, source, first)); !reflect.DeepEqual(got, want) {
+		t.Errorf("the export lists %v, want %v", got, want)
+	}
+}
+
 func TestExportAfter_WarnsOfEachGapOnce(t *testing.T) {
 	t.Chdir(t.TempDir())
 	source, target := servingCustomer(t), servingCustomer(t)

@@ -20,7 +20,7 @@ type deletedRef struct {
 	streamRef
 	ID     *uuid.UUID `json:"id,omitempty"`
 	Before *uuid.UUID `json:"before,omitempty"`
-	Erase  bool       `json:"erase,omitempty"` // without ID: the stream has had an erasure, and not only trims
+	Erase  bool       `json:"erase,omitempty"` // without ID: an erasure has taken one of these events, not only a trim
 }
 
 // A deletionFinder collects the streams that may have new gaps.
@@ -29,7 +29,7 @@ type deletionFinder struct {
 	gaps    *gapFinder
 	streams []streamStart                // from version 0
 	deleted map[client.StreamID][]uint64 // versions; it has all of the streams
-	erased  map[client.StreamID]bool     // the streams with an erasure
+	erased  map[client.StreamID]uint64   // of each stream with erasures, the lowest version that one names
 }
 
 // findDeletions returns the gaps of the new events, and what the store has deleted since the first export began.
@@ -38,7 +38,7 @@ func (c *exportCall) findDeletions(
 	ctx context.Context, reader *boundedReader, earlier frameEnd, found *gapFinder,
 ) (gapList, []deletedRef, error) {
 	f := &deletionFinder{
-		db: reader.db, gaps: found, deleted: make(map[client.StreamID][]uint64), erased: make(map[client.StreamID]bool),
+		db: reader.db, gaps: found, deleted: make(map[client.StreamID][]uint64), erased: make(map[client.StreamID]uint64),
 	}
 	// The events come first: a stream must not be listed as empty if the export has new events of it.
 	if err := c.checkEvents(reader.pages(ctx, earlier.Position), f.takeNew); err != nil {
@@ -98,9 +98,11 @@ func (f *deletionFinder) listDeleted(ctx context.Context, prefix, since string) 
 				return err
 			}
 			stream := client.StreamID{ID: field(s, "stream_id").Text(), PartitionKey: key}
-			f.add(stream, uint64(field(s, "stream_version").Int))
-			if _, isErased := s.Get("erased"); isErased {
-				f.erased[stream] = true
+			version := uint64(field(s, "stream_version").Int)
+			f.add(stream, version)
+			lowest, isKnown := f.erased[stream]
+			if _, isErased := s.Get("erased"); isErased && (!isKnown || version < lowest) {
+				f.erased[stream] = version
 			}
 		}
 		since = field(page, "next").Text()
@@ -147,9 +149,10 @@ func (f *deletionFinder) describe(ctx context.Context) (deleted []deletedRef, _ 
 	kept, err := firstUnerased(ctx, f.db, trimmed)
 	for i, e := range kept {
 		stream := trimmed[i].StreamID
-		ref := deletedRef{streamRef: newStreamRef(stream.ID, stream.PartitionKey), Erase: f.erased[stream]}
+		lowest, hasErasure := f.erased[stream]
+		ref := deletedRef{streamRef: newStreamRef(stream.ID, stream.PartitionKey), Erase: hasErasure}
 		if e != nil {
-			ref.Before = &e.ID
+			ref.Before, ref.Erase = &e.ID, hasErasure && lowest < e.Version
 		}
 		deleted = append(deleted, ref)
 	}
