@@ -156,12 +156,19 @@ func (f *gapFinder) countEmptied(ctx context.Context, db *client.Client) {
 	for _, r := range db.Pipeline(ctx, commands...) {
 		unseen -= nextNumber(r)
 	}
+	var unread []streamStart
 	for s, err := range db.Streams(ctx, "") {
 		if err != nil || unseen <= 0 {
 			break
 		}
 		if deletion.IsSnapshots(s.ID) && !f.knows(s.ID, s.PartitionKey) {
-			unseen -= int64(s.Version) + 1
+			unread = append(unread, streamStart{StreamID: s.StreamID})
+		}
+	}
+	heads, _ := firstEvents(ctx, db, unread) // after an error, these snapshots count
+	for _, head := range heads {
+		if head != nil { // only the trimmed ones, since a stream that began during the export is not in the lengths
+			unseen -= int64(head.Version)
 		}
 	}
 	f.gaps.Emptied = max(unseen, 0)

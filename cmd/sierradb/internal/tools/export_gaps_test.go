@@ -129,6 +129,19 @@ func TestImport_AcceptsSnapshotsThatWereReplacedDuringTheExport(t *testing.T) {
 	importLines(t, target, []string{out.text.String()}, cmdline.ExitOK, "3 events appended")
 }
 
+func TestExport_NewSnapshotsHideNoStreamThatIsDeletedEntirely(t *testing.T) {
+	t.Chdir(t.TempDir())
+	source := servingCustomer(t)
+	do(t, source, "EAPPEND", "cart", "Made")
+	do(t, source, "ETRIM", "cart", "MAXLEN", 0)
+	out := hookedWriter{afterFirstLine: func() { do(t, source, "EAPPEND", "snapshot-{customer}", "Snapshot") }}
+	var warnings strings.Builder
+	Run([]string{"export", "-a", source}, &out, &warnings)
+	if !strings.Contains(warnings.String(), "deleted entirely") {
+		t.Errorf("got the warnings %q", warnings.String())
+	}
+}
+
 func TestExport_NewEventsAreNoDeletedOnes(t *testing.T) {
 	t.Chdir(t.TempDir())
 	source := servingCustomer(t)
