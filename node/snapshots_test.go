@@ -125,6 +125,8 @@ func TestKeep_SnapshotsExpireAfterTheirEvents(t *testing.T) {
 		others := map[string]string{"{a-1}x": "snapshot-{a-1}x", "bb": "snapshot-{bb}", "c": "snapshot-a-3"}
 		c.want("", "EAPPEND {Shop}snapshots-door Photographed")
 		c.want("", "EAPPEND snapshot-a-{door} Photographed")
+		c.want("", "EAPPEND snapshot-{a-9} Snapshot PAYLOAD secret")
+		c.want("", "EAPPEND snapshot-{a-9} Invalidated")
 		for n := range 2 {
 			for _, streams := range []map[string]string{expiring, others} {
 				for stream, snapshots := range streams {
@@ -150,5 +152,6 @@ func TestKeep_SnapshotsExpireAfterTheirEvents(t *testing.T) {
 		}
 		c.wantNames("{Shop}snapshots-door", []string{"Photographed"})
 		c.wantNames("snapshot-a-{door}", []string{"Photographed"})
+		c.wantNames("snapshot-{a-9}", nil)
 	})
 }

@@ -99,22 +99,33 @@ func (e *Enforcer) firstSnapshotToKeep(rule event.Rule, s event.StreamEnd, old d
 	return first, nil
 }
 
-// isForeign applies [deletion.IsForeign] to the last event that a stream would lose if it began at a version.
+// checkedEvents is how many events decide what a stream is, as for an erasure.
+const checkedEvents = 8
+
+// isForeign applies [deletion.IsForeign] to the last events that a stream would lose if it began at a version.
 func (e *Enforcer) isForeign(s event.StreamEnd, first event.Version) (bool, error) {
 	present, err := e.log.FirstVersion(s.Partition, s.Stream, first)
 	if err != nil || present == first {
 		return false, err
 	}
-	found, err := e.log.StreamPositions(nil, s.Partition, s.Stream, uint64(first-1), uint64(first-1), 1, false)
+	found, err := e.log.StreamPositions(nil, s.Partition, s.Stream, uint64(present), uint64(first-1), checkedEvents, true)
 	if len(found) == 0 {
 		return false, err
 	}
 	var cursor segment.Cursor
 	var ev event.Event
-	if err := cursor.Event(found[0], &ev); err != nil {
-		return false, err
+	hasForeign := false
+	for _, at := range found {
+		if err := cursor.Event(at, &ev); err != nil {
+			return false, err
+		}
+		if deletion.IsForeign(s.Stream.ID, ev.Name, ev.Metadata) {
+			hasForeign = true
+		} else if len(ev.Payload) > 0 { // a notice or an erased event shows nothing
+			return false, nil
+		}
 	}
-	return deletion.IsForeign(s.Stream.ID, ev.Name, ev.Metadata), nil
+	return hasForeign, nil
 }
 
 // endOfExpired returns the mark just before the first event of a stream that has not expired: deletion.Never if all
