@@ -1,5 +1,6 @@
 package sierradb.client;
 
+import com.google.errorprone.annotations.CheckReturnValue;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.function.Predicate;
@@ -128,6 +129,7 @@ public final class Codec<T> {
      * @param storedName gets the name of a field in the program's classes, at any depth. It returns its argument if
      *     there is no such field, or if any field is stored under that name.
      */
+    @CheckReturnValue
     public Codec<T> storedNames(UnaryOperator<String> storedName) {
         return new Codec<>(toJson, fromJson, isReporting, storedName);
     }
