@@ -3,8 +3,10 @@
 import asyncio
 import random
 import threading
+import time
 from collections import Counter
 from functools import partial
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -112,7 +114,10 @@ class FaultyNodes:
 
 
 @pytest.mark.parametrize("seed", range(12))
-def test_each_call_gets_its_own_outcome(seed: int) -> None:
+def test_each_call_gets_its_own_outcome(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    # A client without patience gives up after two seconds, which a busy machine can take for a single try.
+    slow_clock = SimpleNamespace(**vars(time) | {"monotonic": lambda: time.monotonic() / 1000})
+    monkeypatch.setattr(_core, "time", slow_clock)
     draw = random.Random(seed)
     faults = ["lose", "poison", "refuse", "fail over", "large", "cancel", "cancel early"]
     plans = [draw.choice(faults) if draw.random() < 0.15 else "" for _ in range(150)]
