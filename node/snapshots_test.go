@@ -97,15 +97,21 @@ func TestErase_JudgesAStreamOfSnapshotsByMoreThanItsLastEvent(t *testing.T) {
 	c := openFiltered(t, 1)
 	c.add("account Opened")
 	c.add("snapshot-{account} Snapshot PAYLOAD secret")
-	c.add("snapshot-{account} Invalidated")
+	for range 30 { // several pages
+		c.add("snapshot-{account} Invalidated")
+	}
 	c.want("", "ETRIM account MAXLEN 0 ERASE")
 	c.wantNames("snapshot-{account}", nil)
 
 	c.add("camera Mounted")
 	c.add("snapshot-{camera} Photographed PAYLOAD door")
-	c.want("", "EERASE "+c.add("snapshot-{camera} Photographed PAYLOAD face"))
+	names := []string{"Photographed"}
+	for range 30 {
+		c.want("", "EERASE "+c.add("snapshot-{camera} Photographed PAYLOAD face"))
+		names = append(names, "$erased")
+	}
 	c.want("", "ETRIM camera MAXLEN 0 ERASE")
-	c.wantNames("snapshot-{camera}", []string{"Photographed", "$erased"})
+	c.wantNames("snapshot-{camera}", names)
 }
 
 func TestKeep_SnapshotsExpireAfterTheirEvents(t *testing.T) {

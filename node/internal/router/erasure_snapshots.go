@@ -46,25 +46,39 @@ func (r *Router) isSpared(k *await.Task, p event.PartitionID, snapshots event.St
 	if deletion.IsAdapterSnapshots(snapshots.ID) && r.Format() < segment.Format8 {
 		return true, nil
 	}
-	var last foreignCheck
-	err := r.awaitQuery(k, &event.Query{Sink: &last, Selection: event.Selection{
-		Kind: event.ScanStream, Partition: p, Stream: snapshots, To: event.NoVersion, Limit: checkedEvents, Reverse: true,
-	}})
-	if errors.Is(err, event.ErrCorrupt) { // that must not prevent an erasure, so the id decides
-		return false, nil
+	// The stream's last events may be erased, or may be those by which a program makes the clients ignore the snapshots.
+	// So the stream is read backwards until a snapshot is found, which is nearly always on the first page.
+	var check foreignCheck
+	page := event.Selection{
+		Kind: event.ScanStream, Partition: p, Stream: snapshots, To: event.NoVersion, Limit: firstPage, Reverse: true,
 	}
-	return last.hasForeign && !last.hasSnapshot, err
+	for {
+		q := &event.Query{Sink: &check, Selection: page}
+		err := r.awaitQuery(k, q)
+		if errors.Is(err, event.ErrCorrupt) { // that must not prevent an erasure, so the events so far decide, or the id
+			return check.isForeign(), nil
+		}
+		if err != nil || check.hasSnapshot || !q.More || check.oldest == 0 {
+			return check.isForeign(), err
+		}
+		page.To, page.Limit = uint64(check.oldest)-1, laterPages
+	}
 }
 
-// checkedEvents is how many of its last events decide what a stream is. The last one alone may be erased, or may be an
-// event by which a program makes the clients ignore the snapshots before it.
-const checkedEvents = 8
+// The events in the pages of that read.
+const firstPage, laterPages = 8, 1000
 
 // A foreignCheck is a sink that applies [deletion.IsForeign].
-type foreignCheck struct{ hasForeign, hasSnapshot bool }
+type foreignCheck struct {
+	hasForeign, hasSnapshot bool
+	oldest                  event.Version // of the events so far
+}
 
-// Event takes one of the last events of the stream.
+func (c *foreignCheck) isForeign() bool { return c.hasForeign && !c.hasSnapshot }
+
+// Event takes the events of the stream, from the last one on.
 func (c *foreignCheck) Event(ev *event.Event) bool {
+	c.oldest = ev.Version
 	if deletion.IsForeign(ev.Stream, ev.Name, ev.Metadata) {
 		c.hasForeign = true
 	} else if len(ev.Payload) > 0 { // a notice or an erased event shows nothing

@@ -99,7 +99,7 @@ func (e *Enforcer) firstSnapshotToKeep(rule event.Rule, s event.StreamEnd, old d
 	return first, nil
 }
 
-// checkedEvents is how many events decide what a stream is, as for an erasure.
+// checkedEvents is how many events decide what a stream is. A step of the actor can't read a whole stream.
 const checkedEvents = 8
 
 // isForeign applies [deletion.IsForeign] to the last events that a stream would lose if it began at a version.
