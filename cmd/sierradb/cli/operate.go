@@ -226,6 +226,8 @@ func (c *clusterCall) parse(args []string) (run func() error, _ error) {
 	}
 	args = fs.Args()
 	switch {
+	case verb == "push" && len(args) > 0 && strings.TrimSpace(strings.Join(args, "")) == "": // as from an unset variable
+		return nil, errors.New("push has got an empty name: name a machine, or leave the argument out for all machines")
 	case verb == "push":
 		return func() error { return c.push(args) }, nil
 	case verb == "on" && len(args) > 1:

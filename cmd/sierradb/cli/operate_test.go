@@ -51,6 +51,7 @@ func TestCluster_Mistakes(t *testing.T) {
 	f(1, "db3 is no machine of", "on db3 true")
 	f(1, "db3 is not in cluster.join", "push db3")
 	f(1, "--program: ", "push --program missing")
+	wantRun(t, 2, "push has got an empty name", "cluster", "-C", "production", "push", "")
 }
 
 func TestCluster_On(t *testing.T) {
