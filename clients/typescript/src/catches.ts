@@ -11,19 +11,23 @@ export function caughtField(
   if (catches.length === 0 || differenceOf(json, data) === undefined) return undefined;
   const copy = copyOf(json);
   const caught = caughtIn(catches, () => decode(copy));
-  const find = (key: string, stored: unknown, kept: unknown): string | undefined => {
+  if (caught.size === 0) return undefined;
+  const withMarks = markedBy(catches, () => decode(copyOf(json)));
+  const find = (key: string, stored: unknown, kept: unknown, marked: unknown): string | undefined => {
     if (stored === null) return undefined;
-    // An option of a union that does not fit has still run its catch.
-    if (caught.has(stored)) return maySkip(key) || differenceOf(stored, kept) === undefined ? undefined : key;
+    if (caught.has(stored) || marked === mark) {
+      // An option of a union that does not fit has still run its catch.
+      return maySkip(key) || differenceOf(stored, kept) === undefined ? undefined : key;
+    }
     for (const [name, part] of hasParts(stored) ? Object.entries(stored) : []) {
       if (!Array.isArray(stored) && maySkip(name)) continue;
       const isField = !Array.isArray(stored) && (fields?.has(name) ?? true); // the key of a map may be personal data
-      const found = find(isField ? name : key, part, hasParts(kept) ? kept[name] : undefined);
+      const found = find(isField ? name : key, part, partOf(kept, name), partOf(marked, name));
       if (found !== undefined) return found;
     }
     return undefined;
   };
-  const suspect = caught.size === 0 ? undefined : find('data', copy, data);
+  const suspect = find('data', copy, data, withMarks);
   if (suspect === undefined) return undefined;
   // zod does not tell the place of a value, so a catch may have got an equal one from a field that may stay unread.
   const rest = copyOf(json, (_, part) => Object.fromEntries(Object.entries(part).filter(([key]) => !maySkip(key))));
@@ -33,23 +37,40 @@ export function caughtField(
   } catch { // the schema needs such a field
     return suspect;
   }
-  return find('data', copy, data);
+  return find('data', copy, data, withMarks);
 }
+
+const partOf = (value: unknown, name: string): unknown => (hasParts(value) ? value[name] : undefined);
 
 /** The values that the catches get during a read. zod tells them only to the function of a catch. */
 function caughtIn(catches: Catch[], read: () => unknown): Set<unknown> {
   const caught = new Set<unknown>();
+  readWith(catches, read, (fallback) => (context) => {
+    caught.add(context?.input);
+    return fallback(context);
+  });
+  return caught;
+}
+
+const mark = Object.freeze({});
+
+/** The result of a read in which each catch gives the mark. That shows a value which was converted before its catch. */
+function markedBy(catches: Catch[], read: () => unknown): unknown {
+  try {
+    return readWith(catches, read, () => () => mark);
+  } catch { // a later step of the schema does not take the mark
+    return undefined;
+  }
+}
+
+type Fallback = Catch['catchValue'];
+
+function readWith(catches: Catch[], read: () => unknown, replace: (fallback: Fallback) => Fallback): unknown {
   const originals = catches.map((one) => [one, one.catchValue] as const);
   try {
-    for (const [one, fallback] of originals) {
-      one.catchValue = (context) => {
-        caught.add(context?.input);
-        return fallback(context);
-      };
-    }
-    read();
+    for (const [one, fallback] of originals) one.catchValue = replace(fallback);
+    return read();
   } finally {
     for (const [one, fallback] of originals) one.catchValue = fallback;
   }
-  return caught;
 }

@@ -194,6 +194,22 @@ test('a catch replaces no stored value, unless the field is unread or skippable'
   assert.equal(plan.parse('secret'), 'other');
 });
 
+test('a catch behind a conversion replaces no stored value, but may fill a gap', () => {
+  const schemas = [
+    z.string().trim().max(3).catch(''),
+    z.string().toUpperCase().pipe(z.enum(['BASIC']).catch('BASIC')),
+    z.preprocess(Number, z.number().catch(0)),
+  ];
+  for (const extra of schemas) {
+    const codec = z.object({ lines: z.array(z.object({ extra })) });
+    const data = { lines: [{ extra: ' secret' }] };
+    assert.match(faultOf(codec, data), /has a value in the field extra that a catch of its schema would replace/);
+    assert.equal(faultOf(codec, data, { unread: ['extra'] }), '');
+  }
+  const cents = z.preprocess(Number, z.number().catch(0));
+  assert.equal(faultOf(z.object({ cents, fee: cents }), { fee: '5' }), '');
+});
+
 test('the catch of an unread field does not count against another field with the same value', () => {
   const rank = z.int().positive().catch(1);
   const renaming = (fee: z.ZodType) => z.object({ rank, fee }).transform((old) => ({ rank: old.rank, cents: old.fee }));
