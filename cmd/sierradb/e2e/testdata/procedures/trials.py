@@ -50,6 +50,7 @@ FAILING_READERS = {"correct_reader", "add_missing_case", "replace_unreadable", "
 UNFINISHED_JOBS = FAILING_READERS | {"pause", "run_again"}
 WITH_INCIDENT = [name for name in PROCEDURES if name in UNDOS | LOSSES | UNFINISHED_JOBS | {"migrate"}]
 SINGLE_SERVER = {"repair", "lost_disk"}  # a cluster repairs itself, and has other steps for its backups
+TRIALS_BETWEEN_CLUSTERS = 24
 
 # Each line has open incidents, the procedures that may not run meanwhile, and the reason. The first five are the rows
 # of "One procedure during another" in the manual.
@@ -100,11 +101,23 @@ def sequences(length):
 
 
 def all_trials():
-    """The slowest come first."""
-    yield from ("wrong_trim+prune", "go_back/forget+prune")
+    """The clusters are spread over the run, because many at once would overload a small machine."""
+    others = single_server_trials()
+    for trial in cluster_trials():
+        yield trial
+        yield from itertools.islice(others, TRIALS_BETWEEN_CLUSTERS)
+    yield from others
+
+
+def cluster_trials():
     yield from (f"{name}+cluster" for name in PROCEDURES if name not in SINGLE_SERVER)
     yield from (f"{pair}+cluster" for pair in ("wrong_trim/forget", "go_back/replace_applied", "migrate/erase"))
     yield from (f"{pair}+cluster" for pair in ("pause/split", "run_again/split", "replay/split"))
+
+
+def single_server_trials():
+    """The slowest come first."""
+    yield from ("wrong_trim+prune", "go_back/forget+prune")
     yield from sequences(5)
     for a, b in itertools.product(WITH_INCIDENT, repeat=2):
         is_forbidden = is_listed(FORBIDDEN, a, b) or is_listed(FORBIDDEN, b, a) or is_listed(CANNOT_OVERLAP, a, b)
