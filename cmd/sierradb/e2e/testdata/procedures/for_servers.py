@@ -58,16 +58,16 @@ def split(shop):
         delete_old_data(shop, old, old_archive)
 
     count = f"bucket.count={2 * store.buckets}"
-    actions = {"Stop the writers": stop_writers, "Delete the old data": delete}
+    actions = {"Stop the writers": stop_writers}
     if store.nodes == 1:
         names = {"bucket.count=32": count}
         steps = Steps(shop, "operating/more-buckets.md#split-a-single-server", names, OLD=old, NEW=new)
-        steps.follow(actions | {"Stop the server": stop, "Start the server": start})
+        steps.follow(actions | {"Stop the server": stop, "Start the server": start, "Delete the old data": delete})
         return
     names = {f"old-{node}": folder for node, folder in enumerate(store.dirs(old))}
     names |= {"old-$node": old.removesuffix("0") + "$node", "new-0": new, "restore": f"restore --set {count}"}
     steps = Steps(shop, "operating/backup-and-restore.md#restore-a-cluster-by-hand", names)
-    steps.follow(actions | {"Stop all nodes": stop, "Start all nodes": start})
+    steps.follow(actions | {"Stop all nodes": stop, "Start all nodes": start, "delete the old data": delete})
 
 
 def move_archive(shop):

@@ -52,7 +52,7 @@ WITH_INCIDENT = [name for name in PROCEDURES if name in UNDOS | LOSSES | UNFINIS
 SINGLE_SERVER = {"repair", "lost_disk"}  # a cluster repairs itself, and has other steps for its backups
 TRIALS_BETWEEN_CLUSTERS = 24
 
-# Each line has open incidents, the procedures that may not run meanwhile, and the reason. The first five are the rows
+# Each line has open incidents, the procedures that may not run meanwhile, and the reason. The first six are the rows
 # of "One procedure during another" in the manual.
 FORBIDDEN = [
     (UNDOS | LOSSES, {"split", "move_archive", "migrate"}, "the new store or archive lacks the earlier history"),
@@ -60,6 +60,7 @@ FORBIDDEN = [
     (UNDOS, {"run_again"}, "the run leaves out the trimmed events"),
     (UNFINISHED_JOBS, {"migrate"}, "the new store's groups don't know which jobs are open"),
     ({"migrate"}, UNDOS | LOSSES | {"lost_site"}, "the old store's history changes between the two imports"),
+    ({"migrate"}, {"split"}, "the second export can't list the deletions since a position from before a split"),
     ({"migrate"}, {"migrate"}, "the old store has only one successor"),
     ({"wrong_policy"}, {"wrong_policy"}, "it is the same policy"),
 ]
