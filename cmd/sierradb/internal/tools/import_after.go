@@ -63,7 +63,8 @@ func checkDeleted(ctx context.Context, db *client.Client, deleted []deletedRef) 
 
 func errNotDeleted(id uuid.UUID, stream string) error {
 	return fmt.Errorf("the source has deleted event %s of stream %q, but this store still has it: repeat the deletions "+
-		"that the export lists, see Migrate with little downtime in docs/guides/import-export.md", id, stream)
+		"that the export lists, see Migrate with little downtime in docs/guides/import-export.md; if you have done that, "+
+		"the stream was trimmed while the export ran: export again", id, stream)
 }
 
 func checkErased(ctx context.Context, db *client.Client, erased []deletedRef) (refusal error) {

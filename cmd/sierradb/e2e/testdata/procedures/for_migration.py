@@ -69,9 +69,21 @@ class Migration:
         for group in self.shop.groups.values():
             Steps(self.shop, f"{PAGE}#migrate-with-little-downtime", group.example_names(), db=self.new.db).run(block)
 
+    def export_again(self):
+        section = self.steps.section
+        self.steps.run(section.block_with("--after events.jsonl"))
+        self.steps.run(section.block_with("jq -c"))
+        self.repeat_deletions(section.block_with("for line in"))
+
     def switch(self, block):
         shop = self.shop
-        self.run_import(block)
+        try:
+            self.run_import(block)
+        except Fault as refusal:
+            if "export again" not in str(refusal):
+                raise
+            self.export_again()
+            self.run_import(block)
         self.old.stop()
         shop.store = self.new
         shop.models = self.models
