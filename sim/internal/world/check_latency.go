@@ -31,7 +31,7 @@ type idleTimer struct {
 	taken       int           // of these, events that it has taken
 	pieces      int           // of scans so far, from another node and not the last
 	checks      int           // of idle buckets that have been answered so far, for merges
-	listLookups int           // that have been answered so far while a list of deletions was open
+	lookups     int           // that have been answered so far while a request with many lookups was open
 	since       actor.Instant // when the last delivery ended
 	total       actor.Instant // idle time before that
 }
@@ -57,12 +57,18 @@ func (wr *idleTimer) notePiece(ev *actor.Event) {
 	}
 }
 
-// noteListLookup counts an event that the session has taken, if it may answer a lookup for a list of deletions.
-func (cn *Conn) noteListLookup(ev *actor.Event) {
+// noteLookup counts an event that the session has taken, if it may answer a request with many lookups.
+func (cn *Conn) noteLookup(ev *actor.Event) {
 	_, isLookup := ev.Body.(*replica.Lookup)
-	if isLookup && slices.ContainsFunc(cn.Waiting, func(req *Request) bool { return req.Listing != nil }) {
-		cn.idle.listLookups++
+	if isLookup && slices.ContainsFunc(cn.Waiting, hasManyLookups) {
+		cn.idle.lookups++
 	}
+}
+
+// hasManyLookups is true for a page of a list of deletions, and for an erasure, which also looks for snapshots.
+func hasManyLookups(req *Request) bool {
+	d := req.Deletion
+	return req.Listing != nil || d != nil && (d.Erases || d.ID != nil)
 }
 
 // at returns the idle time up to now.
@@ -292,8 +298,8 @@ func (ck *latencyChecker) catchUpReads(req *Request) int {
 	return ck.Knobs.Buckets
 }
 
-// furtherReads adds to catchUpReads the lookups that a page of a list of deletions makes one after the other. Only the
-// answered ones count, so a page that is stuck gains nothing by it.
+// furtherReads adds to catchUpReads the lookups that a request makes one after the other. Only the answered ones count,
+// so a request that is stuck gains nothing by it.
 func (ck *latencyChecker) furtherReads(req *Request) int {
-	return ck.catchUpReads(req) + req.Conn.idle.listLookups - req.lookupsBefore
+	return ck.catchUpReads(req) + req.Conn.idle.lookups - req.lookupsBefore
 }

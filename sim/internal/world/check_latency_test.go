@@ -31,15 +31,17 @@ func TestCheck_Wait(t *testing.T) {
 	f(limit+k.AppendTimeout+ReplicaTick+1, true, "D8 liveness", same)
 	f(limit+1, false, "", func(m *Handmade) { m.World.Machines[0].Stopping = true })
 	f(limit+1, false, "", func(m *Handmade) { m.Conn.oldestIdle++ })
-	lookUp := func(listing *Listing) func(*Handmade) {
+	lookUp := func(open *Request) func(*Handmade) {
 		return func(m *Handmade) {
-			m.Conn.Waiting = []*Request{{Listing: listing}}
-			m.Conn.noteListLookup(&actor.Event{Body: new(replica.Lookup)})
+			m.Conn.Waiting = []*Request{open}
+			m.Conn.noteLookup(&actor.Event{Body: new(replica.Lookup)})
 		}
 	}
-	f(2*limit, true, "", lookUp(new(Listing)))
-	f(2*limit, true, "D8 liveness", lookUp(nil))
-	f(4*limit, true, "D8 liveness", lookUp(new(Listing)))
+	for _, open := range []*Request{{Listing: new(Listing)}, {Deletion: &model.Deletion{Erases: true}}} {
+		f(2*limit, true, "", lookUp(open))
+		f(4*limit, true, "D8 liveness", lookUp(open))
+	}
+	f(2*limit, true, "D8 liveness", lookUp(&Request{Deletion: new(model.Deletion)}))
 
 	m := newHandmade(t)
 	m.World.RunUntil(10, func() bool { return false })

@@ -45,7 +45,7 @@ type Request struct {
 	eventsBefore     int                       // events that replies on the connection had shown by then
 	takenBefore      int                       // events that the session had taken by then
 	piecesBefore     int                       // pieces of remote scans that it had taken by then
-	lookupsBefore    int                       // lookups for lists of deletions that it had taken by then
+	lookupsBefore    int                       // lookups for requests with many of them that it had taken by then
 	NoExcuse         bool                      // of the last phase: no error is excused
 	WantReply        func(r *resp3.Value) bool // says whether the reply is right, for commands about the connection
 
