@@ -152,12 +152,12 @@ func (ck *recoveryChecker) checkLeading(f *fact.Leading) *model.Violation {
 	return ck.Model.Lead(m.Index, m.Process.Life, f, ck.Sched.Now())
 }
 
-// checkHalt checks that a bucket halts only after a change or a sync of its files has failed, or if it has a corrupt
-// range, with which no segment may begin.
+// checkHalt checks that a bucket halts only after a change or a sync of its files or of store.state has failed, or if
+// it has a corrupt range, with which no segment may begin.
 func (ck *recoveryChecker) checkHalt(bucket int) *model.Violation {
 	m := ck.m
 	ck.Checked("D8 halts")
-	if m.failures.of(bucket).changes ||
+	if m.failures.of(bucket).changes || m.failures.of(-1).format ||
 		len(m.World.Machines) > 1 && m.Checkers.Ranges.HasCorruptRanges(bucket) && ck.Excuse("events in a corrupt range") {
 		return nil
 	}

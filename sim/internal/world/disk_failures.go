@@ -26,6 +26,7 @@ type failureRecord struct {
 // in the present life of the process. A fault that no operation met counts for nothing.
 type ioFailures struct {
 	changes bool          // a change or a sync of a file failed
+	format  bool          // that file was store.state, in which a bucket raises the store's format before an append
 	reads   bool          // a read failed or returned wrong bytes
 	readAt  actor.Instant // when the last such read was, in whichever life
 	priorAt actor.Instant // and the one before it
@@ -64,6 +65,7 @@ func (fr *failureRecord) noteFailure(op vfs.Op) {
 		return
 	}
 	f.changes = true
+	f.format = f.format || name == "store.state"
 	// A bucket that has to drain the journal writes its file, and the segments of the others.
 	id := fr.Sched.Running()
 	drained := name == journal.Name || strings.HasSuffix(name, ".seg")

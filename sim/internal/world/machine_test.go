@@ -131,6 +131,7 @@ func TestFailures(t *testing.T) {
 	f([]vfs.Op{write}, 1, "D8 halts", "D6")
 	f([]vfs.Op{{Kind: vfs.OpSyncDir, Name: "buckets/00000"}}, 0, "", "")
 	f([]vfs.Op{{Kind: vfs.OpRead, Name: "store.state"}}, 1, "D8 halts", "")
+	f([]vfs.Op{{Kind: vfs.OpWrite, Name: "store.state"}}, 1, "", "")
 
 	asked := func(hit bool, call actor.Instant, reply, property string) {
 		t.Helper()
