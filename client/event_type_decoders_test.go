@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -158,6 +159,29 @@ func TestEventType_ReadRoundsNoNumberToAFloat32(t *testing.T) {
 		for _, rate := range []float32{math.Float32frombits(bits), math.Float32frombits(bits >> 23 << 23)} {
 			wantRefusal(t, "", reading(string(client.EventType[plain]{Name: "N"}.New("s", plain{rate}).Payload),
 				client.EventType[plain]{}))
+		}
+	}
+}
+
+func TestEventType_ReadRoundsNoWholeNumberToAFloat64(t *testing.T) {
+	type plain struct {
+		Rate float64 `json:"rate"`
+	}
+	type nested struct {
+		Rate map[string][]*float64 `json:"rate"`
+	}
+	f := func(want string, numbers ...string) {
+		t.Helper()
+		for _, n := range numbers {
+			wantRefusal(t, want, reading(`{"rate":`+n+`}`, client.EventType[plain]{}))
+			wantRefusal(t, want, reading(`{"rate":{"secret":[1,`+n+`]}}`, client.EventType[nested]{}))
+		}
+	}
+	f("the field rate is a whole number with more digits", "9007199254740993", "-4611686018427387905")
+	f("", "9007199254740992", "4611686018427387904", "4611686018427388000", "0.12345678901234567890123", "1e23")
+	for bits := math.Float64bits(1e15); bits < math.Float64bits(1e22); bits += 1<<46 - 1 {
+		for _, rate := range []float64{math.Float64frombits(bits), math.Float64frombits(bits >> 52 << 52)} {
+			f("", strconv.FormatFloat(rate, 'f', -1, 64), strconv.FormatFloat(rate, 'f', 0, 64))
 		}
 	}
 }

@@ -220,7 +220,12 @@ func (c *checker) check(s *shape) *MissingError {
 		return c.checkElements(s, first == '{')
 	case s.basic == reflect.Float32:
 		if !fitsFloat32(c.value()) {
-			c.failure = &RoundedError{string(c.field)}
+			c.failure = &RoundedError{Field: string(c.field)}
+		}
+		return nil
+	case s.basic == reflect.Float64:
+		if !fitsFloat64(c.value()) {
+			c.failure = &RoundedError{Field: string(c.field), IsFloat64: true}
 		}
 		return nil
 	}

@@ -302,6 +302,24 @@ def test_new_refuses_what_would_not_come_back(hint, value):
     assert "secret" not in str(refused.value)
 
 
+@pytest.mark.parametrize("declare", [record, lambda value: create_model("Model", value=value)])
+@pytest.mark.parametrize(
+    ("hint", "form"), [(float, "#"), (list[float], "[1.5,#]"), (dict[str, float | None], '{"secret":#}')]
+)
+def test_a_read_rounds_no_whole_number_to_a_float(declare, hint, form):
+    kind = EventType("Weighed", declare(value=hint))
+
+    def read(number):
+        return kind.read(given(New("s", "Weighed", f'{{"value":{form.replace("#", number)}}}'.encode()))[0])
+
+    for number in "9007199254740993", "-4611686018427387905":
+        with pytest.raises(Unreadable, match="a float would round the whole number") as error:
+            read(number)
+        assert "secret" not in str(error.value)
+    for number in "9007199254740992", "4611686018427387904", "4611686018427388000", "0.12345678901234567890123":
+        assert repr(float(number)) in repr(read(number))
+
+
 def test_no_traceback_has_the_error_of_a_codec():
     counted, text = EventType("Counted", Codec(str, int)), "secret"
     with pytest.raises(TypeError) as refused:

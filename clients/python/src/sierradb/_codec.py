@@ -20,6 +20,7 @@ Data = TypeVar("Data")
 
 EMPTY_DEFAULTS = (list, dict, set, frozenset, tuple)  # the factories that are known to generate nothing
 VARIES = "gets a new value at each read: give it a constant default, or derive it from the stored fields"
+ROUNDED = "a float would round the whole number that is stored, so declare an int"
 CHANGES = (
     "does not come back from its codec as it is: correct the type or the codec, or add the field to the type's option "
     "unstored"
@@ -133,6 +134,23 @@ def _finite(value: Any) -> float:
     return number
 
 
+def is_rounded(number: int) -> bool:
+    """Whether the nearest float does not give a whole number back. Go and JavaScript write a large float as a whole
+    number, with zeros in place of the digits that it does not need."""
+    nearest = float(number)
+    if nearest == number:
+        return False
+    digits = len(str(abs(number)).rstrip("0"))
+    return number not in (Decimal(repr(nearest)), Decimal(f"{nearest:.{digits - 1}e}"))
+
+
+def _stored_float(value: Any) -> float:
+    number = _finite(value)
+    if number != value and is_rounded(value):
+        raise Misfit(ROUNDED)
+    return number
+
+
 def _exact_float(value: Any) -> float:
     if _finite(value) != value:
         raise Misfit("expected float, got an int with too many digits for that")
@@ -164,7 +182,7 @@ def _day_text(day: Any) -> str:
 
 
 _SCALARS: dict[type, Codec[Any]] = {
-    float: Codec(_exact_float, _finite),
+    float: Codec(_exact_float, _stored_float),
     Decimal: Codec(lambda v: f"{_instance(v, Decimal):f}", lambda v: Decimal(_matching(v, _DECIMAL, "a decimal"))),
     UUID: Codec(lambda v: str(_instance(v, UUID)), lambda v: UUID(_matching(v, _UUID, "a UUID"))),
     date: Codec(_day_text, date.fromisoformat),

@@ -20,6 +20,9 @@ _INEXACT = (
     "validation_alias", "serialization_alias", "serialization", "serialization_exclude", "serialization_exclude_if",
     "computed_fields", "on_error", "missing", "root_model",
 )  # fmt: skip
+# It turns each digit into 0, and all else but the point into a space. A regular expression would slow each read down.
+_DIGITS = bytes(ord("0") if c in b"0123456789" else c if c == ord(".") else ord(" ") for c in range(256))
+_LARGE_NUMBER = b" " + b"0" * 16
 
 
 def is_model(kind: Any) -> bool:
@@ -97,7 +100,7 @@ class Declaration:
         """The data, if one call of pydantic proves that the payload has only known fields, each with its own JSON type.
         None leaves the verdict to the slower checks."""
         try:
-            if not self._is_exact or (self._has_floats and (b"NaN" in payload or b"Infinity" in payload)):
+            if not self._is_exact or (self._has_floats and _may_have_no_float(payload)):
                 return None
             return self._model.__pydantic_validator__.validate_json(payload, strict=True, extra="forbid")
         except Exception:
@@ -111,7 +114,6 @@ class Declaration:
 
     @cached_property
     def _has_floats(self) -> bool:
-        """pydantic would take the words for which JSON has no number."""
         return any(node["type"] == "float" for node in self._schema_nodes())
 
     def is_unchanged(self, stored: Any, data: Any) -> bool:
@@ -164,6 +166,11 @@ class Declaration:
     def _schema_nodes(self) -> Iterator[dict[str, Any]]:
         """A model that pydantic has not built yet has a mapping in place of its schema. To copy that builds it."""
         return _nodes(dict(self._model.__pydantic_core_schema__))
+
+
+def _may_have_no_float(payload: bytes) -> bool:
+    """For a float, pydantic would take the words for which JSON has no number, and round a large whole number."""
+    return b"NaN" in payload or b"Infinity" in payload or _LARGE_NUMBER in payload.translate(_DIGITS)
 
 
 def _is_exact(node: dict[str, Any]) -> bool:

@@ -5,13 +5,14 @@ set to null for one more read, and was read only if that changes the result.
 """
 
 import re
+import sys
 from collections import defaultdict
 from collections.abc import Callable, Container
 from itertools import zip_longest
 from operator import is_
 from typing import Any
 
-from ._codec import VARIES, Misfit, UnknownField, name_of
+from ._codec import ROUNDED, VARIES, Misfit, UnknownField, is_rounded, name_of
 from ._difference import difference
 from ._events import copied
 
@@ -130,6 +131,8 @@ class ReadCheck:
                     raise Misfit(f"data.{name_of(field)} has an invalid element, which only the option unread may omit")
                 if _is_converted(part, other):
                     raise Misfit(f"data.{name_of(field)} is stored with another type, so its meaning would be a guess")
+                if _has_rounded(part, other):
+                    raise Misfit(f"data.{name_of(field)}: {ROUNDED}")
             elif part == other:
                 continue
             elif key not in lookups and not (key in encoded and (kind is dict or _ITERATED in lookups)):
@@ -200,6 +203,15 @@ def _is_converted(stored: Any, encoded: Any) -> bool:
     if after and not _kinds(before) <= _kinds(after):
         return True
     return _count(str.isdigit, before) > _count(str.isdigit, after) and _count(_DAY.match, after) > 0
+
+
+def _has_rounded(stored: Any, encoded: Any) -> bool:
+    """Whether a whole number has become a float that lacks some of its digits."""
+    large = [value for value in _elements(stored) if type(value) is int and 2**53 < abs(value) < sys.float_info.max]
+    if not large:
+        return False
+    after = {(type(value), value) for value in _elements(encoded) if type(value) in (int, float)}
+    return any((int, value) not in after and (float, float(value)) in after and is_rounded(value) for value in large)
 
 
 def _omits_element(stored: Any, encoded: Any) -> bool:

@@ -1,6 +1,7 @@
 package sierradb.client;
 
 import static org.junit.jupiter.api.Assertions.assertArrayEquals;
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static sierradb.client.jackson.Codecs.codecOf;
@@ -14,6 +15,9 @@ import org.junit.jupiter.api.Test;
 /** A float gives the stored number back, or its event is unreadable. */
 class ExactFloatsTest {
     record Rates(Optional<Float> boxed, float plain, float[] all) {
+    }
+
+    record Weights(Optional<Double> boxed, double plain, double[] all) {
     }
 
     static final class Gauge {
@@ -40,6 +44,21 @@ class ExactFloatsTest {
         for (int bits = 1; bits < 0x7f800000; bits += (1 << 20) - 1) {
             float[] own = {Float.intBitsToFloat(bits), Float.intBitsToFloat(bits >> 23 << 23)};
             assertArrayEquals(own, codec.decode(codec.encode(own)));
+        }
+    }
+
+    @Test
+    void aWholeNumberIsNotRoundedToADouble() {
+        EventType<Weights> type = EventType.of("Paid", codecOf(Weights.class));
+        for (String form : List.of("{'boxed':#,'plain':1,'all':[]}", "{'plain':#,'all':[]}",
+                "{'plain':1,'all':[1,#]}")) {
+            for (String number : List.of("9007199254740993", "-4611686018427387905", "123456789012345678901234")) {
+                assertUnreadable(type, form.replace("#", number), "is a whole number with more digits than a double");
+            }
+            for (String number : List.of("9007199254740992", "4611686018427387904", "4611686018427388000", "1e23",
+                    "0.12345678901234567890123", "'NaN'")) {
+                assertDoesNotThrow(() -> type.read(stored(form.replace("#", number))));
+            }
         }
     }
 

@@ -99,7 +99,7 @@ public final class Codecs {
         } catch (JacksonException e) {
             String field = e.getPath().stream().map(Codecs::stepOf).collect(Collectors.joining());
             String fault = e instanceof ExactFloats.RoundedException
-                    ? " has more digits than a float can hold, so declare a double"
+                    ? " " + e.getOriginalMessage()
                     : " is missing, null or of another type";
             throw new Codec.MisfitException("data" + field + fault, e);
         }

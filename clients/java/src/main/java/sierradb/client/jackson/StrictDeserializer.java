@@ -25,7 +25,7 @@ import tools.jackson.databind.type.ArrayType;
 
 /**
  * Refuses what Jackson has no setting for: a number for a time, a byte above 127, which would become negative, a
- * number that a float would round, and a missing field of a class with setters.
+ * number that a float or a double would round, and a missing field of a class with setters.
  */
 final class StrictDeserializer extends DelegatingDeserializer {
     private static final Pattern NUMBER = Pattern.compile("-?[.\\d]+([eE][-+]?\\d+)?");
@@ -64,7 +64,8 @@ final class StrictDeserializer extends DelegatingDeserializer {
     }
 
     private static boolean hasFloats(Class<?> type) {
-        return type == float.class || type == Float.class || type == float[].class;
+        return type == double.class || type == Double.class || type == double[].class
+                || type == float.class || type == Float.class || type == float[].class;
     }
 
     private static boolean hasSetters(ValueDeserializer<?> usual) {
