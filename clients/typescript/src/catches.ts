@@ -1,5 +1,5 @@
 /** Finds a stored value that a `catch` of zod has replaced. */
-import type { Catch, Declaration } from './declaration.js';
+import type { Catch, Declaration, Fallback } from './declaration.js';
 import { differenceOf } from './difference.js';
 import type { Reading } from './unread-fields.js';
 import { copyOf, hasParts } from './values.js';
@@ -13,21 +13,22 @@ export function caughtField(
   const caught = caughtIn(catches, () => decode(copy));
   if (caught.size === 0) return undefined;
   const withMarks = markedBy(catches, () => decode(copyOf(json)));
-  const find = (key: string, stored: unknown, kept: unknown, marked: unknown): string | undefined => {
+  const invalid = invalidWithout(catches, () => decode(copyOf(json)));
+  const find = (key: string, stored: unknown, kept: unknown, marked: unknown, faults: unknown): string | undefined => {
     if (stored === null) return undefined;
-    if (caught.has(stored) || marked === mark) {
+    if (caught.has(stored) || marked === mark || faults === mark) {
       // An option of a union that does not fit has still run its catch.
       return maySkip(key) || differenceOf(stored, kept) === undefined ? undefined : key;
     }
     for (const [name, part] of hasParts(stored) ? Object.entries(stored) : []) {
       if (!Array.isArray(stored) && maySkip(name)) continue;
       const isField = !Array.isArray(stored) && (fields?.has(name) ?? true); // the key of a map may be personal data
-      const found = find(isField ? name : key, part, partOf(kept, name), partOf(marked, name));
+      const found = find(isField ? name : key, part, partOf(kept, name), partOf(marked, name), partOf(faults, name));
       if (found !== undefined) return found;
     }
     return undefined;
   };
-  const suspect = find('data', copy, data, withMarks);
+  const suspect = find('data', copy, data, withMarks, invalid);
   if (suspect === undefined) return undefined;
   // zod does not tell the place of a value, so a catch may have got an equal one from a field that may stay unread.
   const rest = copyOf(json, (_, part) => Object.fromEntries(Object.entries(part).filter(([key]) => !maySkip(key))));
@@ -37,7 +38,7 @@ export function caughtField(
   } catch { // the schema needs such a field
     return suspect;
   }
-  return find('data', copy, data, withMarks);
+  return find('data', copy, data, withMarks, invalid);
 }
 
 const partOf = (value: unknown, name: string): unknown => (hasParts(value) ? value[name] : undefined);
@@ -63,14 +64,41 @@ function markedBy(catches: Catch[], read: () => unknown): unknown {
   }
 }
 
-type Fallback = Catch['catchValue'];
+/**
+ * The mark in each place at which the schema refuses the JSON if it has no catches. That shows a value which is
+ * converted both before and after its catch.
+ */
+function invalidWithout(catches: Catch[], read: () => unknown): unknown {
+  const originals = catches.map((one) => [one, one.run] as const);
+  try {
+    for (const one of catches) one.run = (...call: unknown[]) => one.def.innerType._zod.run(...call);
+    read();
+  } catch (error) {
+    const issues = (error as { issues?: Issue[] } | undefined)?.issues;
+    if (Array.isArray(issues)) return issues.reduce(withIssue, undefined);
+  } finally {
+    for (const [one, run] of originals) one.run = run;
+  }
+  return undefined;
+}
+
+type Issue = { code: string; path: PropertyKey[] };
+
+/** It leaves out the issues that stand for a whole object, whose catch may only have filled a gap. */
+function withIssue(faults: unknown, { code, path: [name, ...path] }: Issue): unknown {
+  if (code === 'invalid_union' || code === 'unrecognized_keys' || faults === mark) return faults;
+  if (name === undefined) return mark;
+  const parts = (faults ?? Object.create(null)) as Record<PropertyKey, unknown>;
+  parts[name] = withIssue(parts[name], { code, path });
+  return parts;
+}
 
 function readWith(catches: Catch[], read: () => unknown, replace: (fallback: Fallback) => Fallback): unknown {
-  const originals = catches.map((one) => [one, one.catchValue] as const);
+  const originals = catches.map(({ def }) => [def, def.catchValue] as const);
   try {
-    for (const [one, fallback] of originals) one.catchValue = replace(fallback);
+    for (const [def, fallback] of originals) def.catchValue = replace(fallback);
     return read();
   } finally {
-    for (const [one, fallback] of originals) one.catchValue = fallback;
+    for (const [def, fallback] of originals) def.catchValue = fallback;
   }
 }

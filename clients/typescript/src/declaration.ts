@@ -17,13 +17,15 @@ export type Declaration = {
   fields?: Set<string> | undefined;
 };
 
-/** The definition of a `catch` of zod. */
-export type Catch = { catchValue: (context?: { input?: unknown }) => unknown };
+/** The internals of a `catch` of zod. */
+export type Catch = Schema['_zod'] & { def: { catchValue: Fallback; innerType: Schema } };
+export type Fallback = (context?: { input?: unknown }) => unknown;
 
 /** What is used of a schema of zod 4. */
-type Schema = { _zod: { def: Definition; innerType?: unknown } };
-type Definition = Partial<Catch> & {
+type Schema = { _zod: { def: Definition; innerType?: unknown; run: (...call: unknown[]) => unknown } };
+type Definition = {
   type: string;
+  catchValue?: Fallback;
   check?: string;
   shape?: object;
   catchall?: Schema;
@@ -58,7 +60,8 @@ export function declarationOf(codec: Codec<unknown>): Declaration {
 
 function examine(codec: Codec<unknown>): Declaration {
   if (codec === checkedJson) return { ...customCode, isCustom: false, mayVary: false, isSymmetric: true };
-  const all = isSchema(codec) ? definitionsIn(codec) : [];
+  const internals = isSchema(codec) ? internalsIn(codec) : [];
+  const all = internals.map(({ def }) => def);
   if (all.length === 0 || all.length >= schemasMax) return customCode;
   const inputs = all.flatMap((one) => (one.in ? definitionsIn(one.in) : [])); // of transforms and codecs
   const isCustom = inputs.some(({ type }) => objectTypes.includes(type));
@@ -71,7 +74,7 @@ function examine(codec: Codec<unknown>): Declaration {
     mayVary: isCustom || fillsGaps || all.some(generates),
     hasUnion: all.some(triesObjects),
     isSymmetric: all.every(({ type }) => symmetricTypes.includes(type)),
-    catches: all.filter((one): one is Definition & Catch => one.catchValue?.length === 0),
+    catches: internals.filter((one): one is Catch => one.def.catchValue?.length === 0),
     fields: hasMap ? new Set(all.flatMap(({ shape }) => Object.keys(shape ?? {}))) : undefined,
   };
 }
@@ -87,13 +90,15 @@ function convertsGap({ type, innerType, checks = [] }: Definition): boolean {
 const triesObjects = ({ options = [], discriminator }: Definition): boolean =>
   discriminator === undefined && options.flatMap(definitionsIn).filter(({ type }) => type === 'object').length > 1;
 
-/** The definitions of a schema and of all its parts. */
-function definitionsIn(root: Schema): Definition[] {
+const definitionsIn = (root: Schema): Definition[] => internalsIn(root).map(({ def }) => def);
+
+/** The internals of a schema and of all its parts. */
+function internalsIn(root: Schema): Schema['_zod'][] {
   const schemas = new Set([root]);
   for (const { _zod: { def, innerType } } of schemas) {
     if (schemas.size >= schemasMax) break;
     const parts: unknown[] = [innerType, def.catchall, ...(Object.values(def.shape ?? def) as unknown[])];
     for (const part of parts.flat().filter(isSchema)) schemas.add(part);
   }
-  return [...schemas].map((schema) => schema._zod.def);
+  return [...schemas].map((schema) => schema._zod);
 }

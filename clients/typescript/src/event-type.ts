@@ -55,7 +55,7 @@ type Uninferred<T> = [T][T extends unknown ? 0 : never];
  *
  * An event is unreadable if a `catch` of the schema would replace a stored value, unless the field is `unread` or
  * skippable. The client can't see a `catch` that takes an argument, one in a schema that only your own code calls, or
- * one whose value is both converted before it, as by `trim`, and moved or converted after it.
+ * one between two conversions in a union without a discriminator.
  *
  * The client's checks miss these losses: a default that changes slowly, like today's date, or only when the program
  * starts; a field that your own code looks up, and then discards; and a part that a value's own `equals` does not

@@ -199,15 +199,22 @@ test('a catch behind a conversion replaces no stored value, but may fill a gap',
     z.string().trim().max(3).catch(''),
     z.string().toUpperCase().pipe(z.enum(['BASIC']).catch('BASIC')),
     z.preprocess(Number, z.number().catch(0)),
+    z.preprocess(Number, z.number().catch(0)).transform((euros) => euros * 100),
+    z.string().trim().max(3).catch('').transform((text) => text.toUpperCase()),
   ];
   for (const extra of schemas) {
-    const codec = z.object({ lines: z.array(z.object({ extra })) });
+    const plain = z.object({ lines: z.array(z.object({ extra })) });
     const data = { lines: [{ extra: ' secret' }] };
-    assert.match(faultOf(codec, data), /has a value in the field extra that a catch of its schema would replace/);
-    assert.equal(faultOf(codec, data, { unread: ['extra'] }), '');
+    for (const codec of [plain, plain.transform(({ lines }) => ({ all: lines }))] as Codec<unknown>[]) {
+      assert.match(faultOf(codec, data), /has a value in the field extra that a catch of its schema would replace/);
+      assert.equal(faultOf(codec, data, { unread: ['extra'] }), '');
+    }
   }
-  const cents = z.preprocess(Number, z.number().catch(0));
-  assert.equal(faultOf(z.object({ cents, fee: cents }), { fee: '5' }), '');
+  const euros = z.preprocess(Number, z.number().catch(0));
+  for (const cents of [euros, euros.transform((n) => n * 100)]) {
+    const line = z.object({ cents, fee: cents });
+    for (const codec of [line, z.union([z.string(), line])]) assert.equal(faultOf(codec, { fee: '5' }), '');
+  }
 });
 
 test('the catch of an unread field does not count against another field with the same value', () => {
