@@ -55,8 +55,10 @@ after the events that the stream already has.
 
 A reader can start at a given time. It finds imported events by their
 timestamps, so put the lines in the order of their timestamps. import does not
-sort them, and export prints them in the order in which they were stored. In two
-cases, such a reader finds the events by the time of the import instead:
+sort them, and export prints them in the order in which they were stored. In
+three cases, such a reader finds the events by the time of the import instead:
+  - A line is at least a minute older than an earlier one. That concerns this
+    line and all that follow it.
   - The store has other events that are newer than the file's first line. import
     can detect that only if its user may read all streams.
   - The events go to a bucket that has had another write, such as an event or a
@@ -293,6 +295,10 @@ func (c *toolCall) printImported(im *importer) {
 	if im.Late > 0 && !im.hasCommitTimes(context.Background()) {
 		c.printf("%s stored after newer ones, so a read with FROM TIME may skip events of this store: if you need such "+
 			"reads, sort the lines by their times, and import them into a new store", wording.Plural(im.Late, "event"))
+	} else if im.Late > 0 && im.times.lateLine > 0 {
+		c.printf("line %d is older than an earlier one, so a read with FROM TIME finds the events from there on by the "+
+			"time of this import: to find them by their timestamps, sort the lines, and import them into a new store",
+			im.times.lateLine)
 	}
 	if im.NotInFile > 0 {
 		c.printUnmatched(im)

@@ -1,6 +1,7 @@
 package tools
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 	"strings"
@@ -14,7 +15,8 @@ import (
 
 // A bucket without commit times gives none to the connections of an import, so that FROM TIME finds the events by their
 // timestamps. If only some buckets have had other writes, one read would go by both kinds of time. An import into such
-// a store therefore connects under another name, with which all its events get commit times.
+// a store therefore connects under another name, with which all its events get commit times. So it does from
+// the first late line of a file on, because a search by timestamps that don't ascend would skip events.
 
 const timedImportName = event.ImportName + "-timed"
 
@@ -23,6 +25,47 @@ type importTimes struct {
 	connectAs  func(ctx context.Context, name string) (*client.Client, error) // may be nil
 	isTimed    bool                                                           // it has connected as timedImportName
 	lateStream client.StreamID                                                // of the last event that is late
+	newest     time.Time                                                      // of the lines that were read
+	lateLine   int                                                            // from which on it is timed, or 0
+}
+
+// storeInOrder stores a batch, and connects as timedImportName before the first late line. It also counts the lines
+// that are already stored, so that a repeated import changes its name at the same line.
+func (im *importer) storeInOrder(ctx context.Context, groups []*lineGroup) error {
+	if im.times.connectAs == nil || im.times.isTimed {
+		return im.store(ctx, groups)
+	}
+	late := im.times.indexOfLate(groups)
+	if late < 0 {
+		return im.store(ctx, groups)
+	}
+	if err := im.store(ctx, groups[:late]); err != nil {
+		return err
+	}
+	if !im.times.isTimed {
+		if err := im.connectTimed(ctx); err != nil {
+			return err
+		}
+		im.times.lateLine = groups[late].line
+	}
+	return im.store(ctx, groups[late:])
+}
+
+// indexOfLate returns the first transaction with an event that is older than an earlier one of the file, or -1.
+func (t *importTimes) indexOfLate(groups []*lineGroup) int {
+	now := time.Now()
+	for i, g := range groups {
+		for _, e := range g.events {
+			at := cmp.Or(e.Time, now)
+			if t.newest.Sub(at) >= lateBy {
+				return i
+			}
+			if at.After(t.newest) {
+				t.newest = at
+			}
+		}
+	}
+	return -1
 }
 
 // chooseTimes connects as timedImportName unless the store's history ends before the file's first transactions, or
@@ -31,6 +74,10 @@ func (im *importer) chooseTimes(ctx context.Context, first []*lineGroup) error {
 	if im.times.connectAs == nil || !im.hasOtherHistory(ctx, first) {
 		return nil
 	}
+	return im.connectTimed(ctx)
+}
+
+func (im *importer) connectTimed(ctx context.Context) error {
 	db, err := im.times.connectAs(ctx, timedImportName)
 	if err != nil {
 		return err

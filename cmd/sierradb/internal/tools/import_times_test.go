@@ -42,25 +42,54 @@ func TestImport_GoesByOneKindOfTime(t *testing.T) {
 	f([]any{"EAPPEND", "a-1", "X"}, 300, lines[:1], lines)
 }
 
-func TestImport_WarnsOnlyIfAReadFromATimeMaySkip(t *testing.T) {
+func TestImport_SaysWhereItStopsGoingByTimestamps(t *testing.T) {
 	t.Chdir(t.TempDir())
 	unsorted := history(100)
 	slices.Reverse(unsorted)
 	must(t, os.WriteFile("events.jsonl", []byte(strings.Join(unsorted, "")), 0o600))
-	f := func(warns bool, before ...any) {
+	f := func(says bool, before ...any) {
 		t.Helper()
 		addr := serving(t, node.Options{Buckets: 4})
 		if before != nil {
 			do(t, addr, before...)
 		}
 		got := runTool("import", "-a", addr, "events.jsonl")
-		if got.code != cmdline.ExitOK || strings.Contains(got.stdout, "sort the lines") != warns {
+		hasLine := strings.Contains(got.stdout, "line 61 is older")
+		if got.code != cmdline.ExitOK || hasLine != says || strings.Contains(got.stdout, "may skip") {
 			t.Errorf("after %q: %+v", before, got)
 		}
 	}
 	f(true)
 	f(false, "EAPPEND", "a-1", "X")
-	f(false, "EKEEP", "PREFIX", "a-", "MAXLEN", 5)
+}
+
+func TestImport_ReadFromATimeSkipsNoEventOfAnUnsortedFile(t *testing.T) {
+	t.Chdir(t.TempDir())
+	lines := history(600)
+	unsorted := slices.Concat(lines[300:], lines[:300])
+	f := func(files ...[]string) {
+		t.Helper()
+		addr := serving(t, node.Options{Buckets: 4})
+		for _, file := range files {
+			importLines(t, addr, file, cmdline.ExitOK, "")
+		}
+		since := time.Date(2024, 1, 1, 0, 9, 0, 0, time.UTC)
+		newer, passed := 0, 0
+		for e, err := range importClient(t, addr).Follow(t.Context(), client.All().UntilEnd(), client.Since(since)) {
+			must(t, err)
+			if !e.Time.Before(since) {
+				newer++
+			} else if e.Time.Minute() >= 5 {
+				passed++
+			}
+		}
+		if newer != 60 || passed != 0 {
+			t.Errorf("the read has %d of 60 newer events, and %d older ones from the sorted part", newer, passed)
+		}
+	}
+	f(unsorted)
+	f(unsorted[:200], unsorted)
+	f(unsorted[:302], unsorted)
 }
 
 func TestImport_ShowsOnlyStoredLinesAsDone(t *testing.T) {

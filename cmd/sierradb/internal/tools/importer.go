@@ -89,7 +89,7 @@ func (im *importer) summary() string {
 func (im *importer) importAll(ctx context.Context, all iter.Seq2[*lineGroup, error]) error {
 	im.queues = askQueueRoom(ctx, im.db)
 	for groups, unreadable := range inBatches(all) {
-		if err := errors.Join(im.store(ctx, groups), unreadable); err != nil {
+		if err := errors.Join(im.storeInOrder(ctx, groups), unreadable); err != nil {
 			return err
 		}
 	}
