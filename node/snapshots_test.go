@@ -3,6 +3,7 @@ package node
 import (
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -159,5 +160,43 @@ func TestKeep_SnapshotsExpireAfterTheirEvents(t *testing.T) {
 		c.wantNames("{Shop}snapshots-door", []string{"Photographed"})
 		c.wantNames("snapshot-a-{door}", []string{"Photographed"})
 		c.wantNames("snapshot-{a-9}", nil)
+	})
+}
+
+func TestKeep_JudgesAStreamOfSnapshotsByAllThatHasExpired(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db, err := Open(t.TempDir(), Options{Buckets: 1, Partitions: 4, JournalSize: -1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer db.Close()
+		c := connect(t, db)
+		const many = 2500 // more than one step reads
+		addMany := func(stream string) {
+			for range many / 100 {
+				c.want("", "EMAPPEND "+stream[len("snapshot-"):]+strings.Repeat(" "+stream+" Own", 100))
+			}
+		}
+		addMany("snapshot-{a-1}")
+		c.add("snapshot-{a-1} Snapshot PAYLOAD secret")
+		addMany("snapshot-{a-1}")
+		addMany("snapshot-{a-2}")
+		c.add("snapshot-{a-3} Own")
+		names := []string{"Own"}
+		for range 10 {
+			c.want("", "EERASE "+c.add("snapshot-{a-3} Own PAYLOAD face"))
+			names = append(names, "$erased")
+		}
+		c.add("snapshot-{a-4} Snapshot PAYLOAD secret")
+		c.want("", "EKEEP PREFIX a- MAXAGE 20000")
+		<-time.After(40 * time.Second)
+		c.wantNames("snapshot-{a-1}", nil)
+		c.wantNames("snapshot-{a-3}", names)
+		c.wantNames("snapshot-{a-4}", nil)
+		c.wantNames("snapshot-{a-2}", []string{"Own"}, "COUNT", "1")
+
+		c.add("snapshot-{a-2} Snapshot PAYLOAD secret")
+		<-time.After(40 * time.Second)
+		c.wantNames("snapshot-{a-2}", nil)
 	})
 }

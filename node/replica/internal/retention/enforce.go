@@ -2,6 +2,7 @@ package retention
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 
 	"sierradb/core/actor"
@@ -156,6 +157,9 @@ func (e *Enforcer) chooseTrims(
 	readsEnd := e.log.IndexReads() + ReadsMax
 	for _, s := range streams {
 		first, err := firstOf(s)
+		if errors.Is(err, errStepIsOver) {
+			return firsts, true
+		}
 		if err != nil {
 			e.failRound(env, t, err)
 		}

@@ -123,6 +123,9 @@ type termState struct {
 	clockAt   actor.Instant    // and for a record of the time
 	expiry    *fact.Expired    // what sent does, if it lets events expire
 	trimming  fact.RuleApplied // what sent does, if it trims for a retention policy
+
+	searches   map[event.StreamKey]search // for a snapshot, in the streams that a later step need not read again
+	eventReads int                        // of these searches, in this step
 }
 
 // task is how far a rule is applied.

@@ -1,12 +1,12 @@
 package retention
 
 import (
+	"errors"
 	"slices"
 
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/segment"
 )
 
 // The last part of a round trims the snapshots whose events have expired. An expire record can't do that: the prefix
@@ -49,9 +49,11 @@ func (e *Enforcer) expiredSnapshots(env *actor.Env, t *task, prefix string) (fir
 		e.failRound(env, t, err)
 		return nil, false
 	}
+	e.eventReads = 0
 	firsts, isCutShort := e.chooseTrims(env, t, streams, func(s event.StreamEnd) (event.Version, error) {
 		first, err := e.firstSnapshotToKeep(t.Rule, s, deletion.MarkOf(old))
-		if err != nil && !e.log.IsWhole() { // a corrupt range hides some events, and must not keep the round from ending
+		// A corrupt range hides some events, and must not keep the round from ending.
+		if err != nil && !errors.Is(err, errStepIsOver) && !e.log.IsWhole() {
 			return 0, nil
 		}
 		return first, err
@@ -97,35 +99,6 @@ func (e *Enforcer) firstSnapshotToKeep(rule event.Rule, s event.StreamEnd, old d
 		return 0, err
 	}
 	return first, nil
-}
-
-// checkedEvents is how many events decide what a stream is. A step of the actor can't read a whole stream.
-const checkedEvents = 8
-
-// isForeign applies [deletion.IsForeign] to the last events that a stream would lose if it began at a version.
-func (e *Enforcer) isForeign(s event.StreamEnd, first event.Version) (bool, error) {
-	present, err := e.log.FirstVersion(s.Partition, s.Stream, first)
-	if err != nil || present == first {
-		return false, err
-	}
-	found, err := e.log.StreamPositions(nil, s.Partition, s.Stream, uint64(present), uint64(first-1), checkedEvents, true)
-	if len(found) == 0 {
-		return false, err
-	}
-	var cursor segment.Cursor
-	var ev event.Event
-	hasForeign := false
-	for _, at := range found {
-		if err := cursor.Event(at, &ev); err != nil {
-			return false, err
-		}
-		if deletion.IsForeign(s.Stream.ID, ev.Name, ev.Metadata) {
-			hasForeign = true
-		} else if len(ev.Payload) > 0 { // a notice or an erased event shows nothing
-			return false, nil
-		}
-	}
-	return hasForeign, nil
 }
 
 // endOfExpired returns the mark just before the first event of a stream that has not expired: deletion.Never if all
