@@ -1,5 +1,5 @@
 /** Finds a stored value that a `catch` of zod has replaced. */
-import type { Catch, Declaration, Fallback } from './declaration.js';
+import type { Catch, Declaration, Fallback, Payload } from './declaration.js';
 import { differenceOf } from './difference.js';
 import type { Reading } from './unread-fields.js';
 import { copyOf, hasParts } from './values.js';
@@ -71,25 +71,33 @@ function markedBy(catches: Catch[], read: () => unknown): unknown {
 function invalidWithout(catches: Catch[], read: () => unknown): unknown {
   const originals = catches.map((one) => [one, one.run] as const);
   try {
-    for (const one of catches) one.run = (...call: unknown[]) => one.def.innerType._zod.run(...call);
+    for (const one of catches) one.run = (payload, context) => runWithout(one, payload, context);
     read();
   } catch (error) {
     const issues = (error as { issues?: Issue[] } | undefined)?.issues;
-    if (Array.isArray(issues)) return issues.reduce(withIssue, undefined);
+    if (!Array.isArray(issues)) return undefined;
+    return issues.filter((issue) => issue.isOfCatch).map(({ path }) => path).reduce(withMark, undefined);
   } finally {
     for (const [one, run] of originals) one.run = run;
   }
   return undefined;
 }
 
-type Issue = { code: string; path: PropertyKey[] };
+type Issue = { path: PropertyKey[]; isOfCatch?: boolean };
 
-/** It leaves out the issues that stand for a whole object, whose catch may only have filled a gap. */
-function withIssue(faults: unknown, { code, path: [name, ...path] }: Issue): unknown {
-  if (code === 'invalid_union' || code === 'unrecognized_keys' || faults === mark) return faults;
-  if (name === undefined) return mark;
+/** A check around a catch now gets a value that it would never see, so only the issues of an innermost catch count. */
+function runWithout({ def }: Catch, payload: Payload, context: unknown): Payload {
+  const known = payload.issues.length;
+  const result = def.innerType._zod.run(payload, context);
+  const added = (result.issues as Issue[]).slice(known);
+  if (!added.some((issue) => issue.isOfCatch)) for (const issue of added) issue.isOfCatch = true;
+  return result;
+}
+
+function withMark(faults: unknown, [name, ...path]: PropertyKey[]): unknown {
+  if (name === undefined || faults === mark) return mark;
   const parts = (faults ?? Object.create(null)) as Record<PropertyKey, unknown>;
-  parts[name] = withIssue(parts[name], { code, path });
+  parts[name] = withMark(parts[name], path);
   return parts;
 }
 

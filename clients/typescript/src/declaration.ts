@@ -22,7 +22,8 @@ export type Catch = Schema['_zod'] & { def: { catchValue: Fallback; innerType: S
 export type Fallback = (context?: { input?: unknown }) => unknown;
 
 /** What is used of a schema of zod 4. */
-type Schema = { _zod: { def: Definition; innerType?: unknown; run: (...call: unknown[]) => unknown } };
+type Schema = { _zod: { def: Definition; innerType?: unknown; run: (payload: Payload, context: unknown) => Payload } };
+export type Payload = { issues: unknown[] };
 type Definition = {
   type: string;
   catchValue?: Fallback;

@@ -217,6 +217,14 @@ test('a catch behind a conversion replaces no stored value, but may fill a gap',
   }
 });
 
+test('a check of the whole object does not count against the catch of an unread field', () => {
+  const user = z.object({ id: z.string(), mail: z.email().catch('') }).refine(({ mail }) => mail !== 'n/a');
+  for (const codec of [user, user.catch({ id: '', mail: '' })]) {
+    assert.equal(faultOf(codec, { id: '1', mail: 'n/a' }, { unread: ['mail'] }), '');
+    assert.match(faultOf(codec, { id: '1', mail: 'n/a' }), /field mail that a catch/);
+  }
+});
+
 test('the catch of an unread field does not count against another field with the same value', () => {
   const rank = z.int().positive().catch(1);
   const renaming = (fee: z.ZodType) => z.object({ rank, fee }).transform((old) => ({ rank: old.rank, cents: old.fee }));
