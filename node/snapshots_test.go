@@ -187,6 +187,9 @@ func TestKeep_JudgesAStreamOfSnapshotsByAllThatHasExpired(t *testing.T) {
 			c.want("", "EERASE "+c.add("snapshot-{a-3} Own PAYLOAD face"))
 			names = append(names, "$erased")
 		}
+		for range 40 { // a step ends within a page of these
+			c.want("", "EAPPEND snapshot-{a-4} Own PAYLOAD", strings.Repeat("x", 256<<10))
+		}
 		c.add("snapshot-{a-4} Snapshot PAYLOAD secret")
 		c.want("", "EKEEP PREFIX a- MAXAGE 20000")
 		<-time.After(40 * time.Second)

@@ -17,6 +17,9 @@ var errStepIsOver = errors.New("the step has read all that it may")
 // searchPage is how many events one lookup finds. The search of a longer stream is kept for the next rounds.
 const searchPage = 64
 
+// bytesPerRead makes a large event count as several reads.
+const bytesPerRead = 4096
+
 // A search has found no snapshot in a stream so far.
 type search struct {
 	next       event.Version // of the first event that it has not read
@@ -62,7 +65,6 @@ func (e *Enforcer) findSnapshot(s event.StreamEnd, done *search, end event.Versi
 		}
 		e.eventReads++
 		for _, at := range found {
-			e.eventReads++
 			if err := cursor.Event(at, &ev); err != nil {
 				return false, err
 			}
@@ -70,6 +72,11 @@ func (e *Enforcer) findSnapshot(s event.StreamEnd, done *search, end event.Versi
 				done.hasForeign = true
 			} else if len(ev.Payload) > 0 { // a notice or an erased event shows nothing
 				return true, nil
+			}
+			e.eventReads += 1 + len(ev.Payload)/bytesPerRead
+			if e.eventReads >= ReadsMax && len(ev.Payload) >= bytesPerRead {
+				last = ev.Version
+				break
 			}
 		}
 		done.next = last + 1
