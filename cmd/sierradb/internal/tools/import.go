@@ -292,16 +292,16 @@ func (c *toolCall) printImported(im *importer) {
 			"interruption: each stream is in order, but for the order across streams, import into a new store that nobody "+
 			"else writes", wording.Plural(im.Overtaken, "event"))
 	}
+	if im.NotInFile > 0 {
+		c.printUnmatched(im)
+	}
 	if im.Late > 0 && !im.hasCommitTimes(context.Background()) {
 		c.printf("%s stored after newer ones, so a read with FROM TIME may skip events of this store: if you need such "+
 			"reads, sort the lines by their times, and import them into a new store", wording.Plural(im.Late, "event"))
-	} else if im.Late > 0 && im.times.lateLine > 0 {
+	} else if im.times.lateLine > 0 && im.times.isTimed {
 		c.printf("line %d is older than an earlier one, so a read with FROM TIME finds the events from there on by the "+
 			"time of this import: to find them by their timestamps, sort the lines, and import them into a new store",
 			im.times.lateLine)
-	}
-	if im.NotInFile > 0 {
-		c.printUnmatched(im)
 	}
 	c.printf("the target was the server at %s", im.Address)
 }

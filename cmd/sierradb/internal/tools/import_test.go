@@ -185,6 +185,7 @@ func TestImport_Gaps(t *testing.T) {
 	importLines(t, addr, []string{b, d}, cmdline.ExitOK, "2 events appended")
 	importLines(t, addr, []string{a, b}, cmdline.ExitError, `line 1: stream "s-0" has other events where this one belongs`)
 	importLines(t, addr, []string{b, c}, cmdline.ExitError, `line 2: stream "s-0" has other events where this one belongs`)
+	importLines(t, addr, []string{c, b}, cmdline.ExitError, `line 1: stream "s-0" has other events where this one belongs`)
 	importLines(t, addr, []string{b, d, b, a}, cmdline.ExitOK, "3 already there, in 1 stream\nline 3 is older")
 	if got := exported(t, addr, "--since", "2024-01-01T00:01"); !slices.Equal(got, []string{b, d}) {
 		t.Errorf("an old event hides newer ones: %q", got)

@@ -3,6 +3,7 @@ package tools
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -26,46 +27,44 @@ type importTimes struct {
 	isTimed    bool                                                           // it has connected as timedImportName
 	lateStream client.StreamID                                                // of the last event that is late
 	newest     time.Time                                                      // of the lines that were read
-	lateLine   int                                                            // from which on it is timed, or 0
+	lateLine   int                                                            // the first one that is late, or 0
 }
 
-// storeInOrder stores a batch, and connects as timedImportName before the first late line. It also counts the lines
-// that are already stored, so that a repeated import changes its name at the same line.
-func (im *importer) storeInOrder(ctx context.Context, groups []*lineGroup) error {
-	if im.times.connectAs == nil || im.times.isTimed {
-		return im.store(ctx, groups)
+// findLate looks for the first transaction with an event that is older than an earlier one of the file. It also gets
+// the lines that are already stored, so that a repeated import changes its name at the same line.
+func (t *importTimes) findLate(groups []*lineGroup) {
+	if t.connectAs == nil || t.isTimed || t.lateLine > 0 {
+		return
 	}
-	late := im.times.indexOfLate(groups)
-	if late < 0 {
-		return im.store(ctx, groups)
-	}
-	if err := im.store(ctx, groups[:late]); err != nil {
-		return err
-	}
-	if !im.times.isTimed {
-		if err := im.connectTimed(ctx); err != nil {
-			return err
-		}
-		im.times.lateLine = groups[late].line
-	}
-	return im.store(ctx, groups[late:])
-}
-
-// indexOfLate returns the first transaction with an event that is older than an earlier one of the file, or -1.
-func (t *importTimes) indexOfLate(groups []*lineGroup) int {
 	now := time.Now()
-	for i, g := range groups {
+	for _, g := range groups {
 		for _, e := range g.events {
 			at := cmp.Or(e.Time, now)
 			if t.newest.Sub(at) >= lateBy {
-				return i
+				t.lateLine = g.line
+				return
 			}
 			if at.After(t.newest) {
 				t.newest = at
 			}
 		}
 	}
-	return -1
+}
+
+// withOneKindOfTime returns the first transactions, as far as the import sends them under the same name. If they begin
+// at the late line or behind it, it first connects as timedImportName.
+func (im *importer) withOneKindOfTime(ctx context.Context, groups []*lineGroup) ([]*lineGroup, error) {
+	if im.times.isTimed || im.times.lateLine == 0 {
+		return groups, nil
+	}
+	late := slices.IndexFunc(groups, func(g *lineGroup) bool { return g.line >= im.times.lateLine })
+	switch {
+	case late == 0:
+		return groups, im.connectTimed(ctx)
+	case late > 0:
+		return groups[:late], nil
+	}
+	return groups, nil
 }
 
 // chooseTimes connects as timedImportName unless the store's history ends before the file's first transactions, or

@@ -89,7 +89,7 @@ func (im *importer) summary() string {
 func (im *importer) importAll(ctx context.Context, all iter.Seq2[*lineGroup, error]) error {
 	im.queues = askQueueRoom(ctx, im.db)
 	for groups, unreadable := range inBatches(all) {
-		if err := errors.Join(im.storeInOrder(ctx, groups), unreadable); err != nil {
+		if err := errors.Join(im.store(ctx, groups), unreadable); err != nil {
 			return err
 		}
 	}
@@ -107,6 +107,7 @@ func (im *importer) store(ctx context.Context, groups []*lineGroup) error {
 			return err
 		}
 	}
+	im.times.findLate(groups)
 	im.lastLine = groups[len(groups)-1].line
 	for _, g := range groups {
 		im.doubts.take(g)
@@ -126,7 +127,11 @@ func (im *importer) store(ctx context.Context, groups []*lineGroup) error {
 		im.findNewer(ctx, groups[0].events[0].Time)
 	}
 	for len(groups) > 0 && err == nil && im.misplaced == nil {
-		pipeline := im.nextPipeline(groups)
+		var pipeline []*lineGroup
+		if pipeline, err = im.withOneKindOfTime(ctx, groups); err != nil {
+			return err
+		}
+		pipeline = im.nextPipeline(pipeline)
 		im.expect(pipeline)
 		repeats := im.repeats
 		failed := im.sendChecked(ctx, pipeline)
