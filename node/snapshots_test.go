@@ -94,6 +94,29 @@ func TestErase_SparesOtherStreamsWithTheIDsOfSnapshots(t *testing.T) {
 	c.wantNames("snapshot-camera-{7}", []string{"Photographed", "Photographed"})
 }
 
+func TestErase_TakesNoEventWithDataForANotice(t *testing.T) {
+	c := openFiltered(t, 1)
+	c.add("camera Mounted")
+	names := []string{"Photographed", "Reset", "Forgotten"}
+	for _, name := range names {
+		c.add("snapshot-{camera} " + name + " PAYLOAD own")
+	}
+	c.want("", "ETRIM camera MAXLEN 0 ERASE")
+	c.wantNames("snapshot-{camera}", names)
+}
+
+func TestErase_TakesTheTrimmedSnapshotsOfASparedStream(t *testing.T) {
+	c := openFiltered(t, 1)
+	c.add("account Opened")
+	c.add("snapshot-{account} Snapshot PAYLOAD secret")
+	c.add("snapshot-{account} Noted")
+	c.want("", "ETRIM snapshot-{account} MAXLEN 1")
+	since := c.endPosition()
+	c.want("", "ETRIM account MAXLEN 0 ERASE")
+	c.wantDeleted("account/0! snapshot-{account}/0!", since, "")
+	c.wantNames("snapshot-{account}", []string{"Noted"})
+}
+
 func TestErase_JudgesAStreamOfSnapshotsByMoreThanItsLastEvent(t *testing.T) {
 	c := openFiltered(t, 1)
 	c.add("account Opened")

@@ -53,12 +53,14 @@ func IsAdapterSnapshots(stream string) bool {
 // IsForeign says whether an event shows that its stream has no snapshots, although [IsSnapshots] holds for the id. Any
 // program may have chosen such an id. A snapshot of the clients has a fixed name, and a revision in its metadata. One
 // of the two is enough, because a spared snapshot would keep erased data. The adapter stores a number as the metadata.
-func IsForeign(stream, name string, metadata []byte) bool {
-	if !IsSnapshots(stream) || name == NoticeName(stream) || name == event.ErasedName {
+func IsForeign(stream, name string, metadata, payload []byte) bool {
+	// The manual of 0.11.0 has its readers append Forgotten to the clients' snapshots, too.
+	isNotice := len(payload) == 0 && (name == NoticeName(stream) || name == "Forgotten")
+	if !IsSnapshots(stream) || isNotice || name == event.ErasedName {
 		return false
 	}
-	if strings.HasPrefix(stream, route.SnapshotPrefix) { // the manual of 0.11.0 has its readers append Forgotten
-		return name != "Snapshot" && name != "Forgotten" && !bytes.Contains(metadata, []byte(`"revision":`))
+	if strings.HasPrefix(stream, route.SnapshotPrefix) {
+		return name != "Snapshot" && !bytes.Contains(metadata, []byte(`"revision":`))
 	}
 	_, err := strconv.ParseUint(string(metadata), 10, 64)
 	return err != nil

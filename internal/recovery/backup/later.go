@@ -154,5 +154,5 @@ func (r *revision) isErasedWithItsEvents(ev *event.Event) bool {
 	if deletion.IsAdapterSnapshots(ev.Stream) && r.source.identity.Format < segment.Format8 {
 		return false
 	}
-	return !deletion.IsForeign(ev.Stream, ev.Name, ev.Metadata)
+	return !deletion.IsForeign(ev.Stream, ev.Name, ev.Metadata, ev.Payload)
 }

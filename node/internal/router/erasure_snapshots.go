@@ -19,8 +19,15 @@ func (r *Router) eraseWithSnapshots(k *await.Task, f *deleting, record *deletion
 	t := record.Transaction(event.PartitionID(r.o.Partitions))
 	var snapshots []deletion.First
 	for _, id := range deletion.SnapshotsOf(stream.ID) {
+		// With 0.11.0, the adapter's users take a snapshot in order to keep an aggregate whose events they erase.
+		if deletion.IsAdapterSnapshots(id) && r.Format() < segment.Format8 {
+			continue
+		}
 		key := event.StreamKey{Key: stream.Key, ID: id}
 		isSpared, err := r.isSpared(k, f.Deletion.Partition, key)
+		if err == nil && isSpared {
+			err = r.eraseTrimmed(k, f, deletion.First{Partition: f.Deletion.Partition, Stream: key})
+		}
 		if err != nil {
 			return err
 		}
@@ -42,10 +49,6 @@ func (r *Router) eraseWithSnapshots(k *await.Task, f *deleting, record *deletion
 
 // isSpared says whether an erasure leaves a stream alone, although its id is that of the erased stream's snapshots.
 func (r *Router) isSpared(k *await.Task, p event.PartitionID, snapshots event.StreamKey) (bool, error) {
-	// With 0.11.0, the adapter's users take a snapshot in order to keep an aggregate whose events they erase.
-	if deletion.IsAdapterSnapshots(snapshots.ID) && r.Format() < segment.Format8 {
-		return true, nil
-	}
 	// The stream's last events may be erased, or may be those by which a program makes the clients ignore the snapshots.
 	// So the stream is read backwards until a snapshot is found, which is nearly always on the first page.
 	var check foreignCheck
@@ -79,12 +82,25 @@ func (c *foreignCheck) isForeign() bool { return c.hasForeign && !c.hasSnapshot 
 // Event takes the events of the stream, from the last one on.
 func (c *foreignCheck) Event(ev *event.Event) bool {
 	c.oldest = ev.Version
-	if deletion.IsForeign(ev.Stream, ev.Name, ev.Metadata) {
+	if deletion.IsForeign(ev.Stream, ev.Name, ev.Metadata, ev.Payload) {
 		c.hasForeign = true
 	} else if len(ev.Payload) > 0 { // a notice or an erased event shows nothing
 		c.hasSnapshot = true
 	}
 	return true
+}
+
+// eraseTrimmed erases the trimmed events of a spared stream. They can't be read, so snapshots may be among them, which
+// the archive would keep and an undo would bring back.
+func (r *Router) eraseTrimmed(k *await.Task, f *deleting, s deletion.First) error {
+	bucket := r.Bucket(s.Partition)
+	l := r.awaitLookup(k, event.Selection{Kind: event.LastVersion, Partition: s.Partition, Stream: s.Stream}, bucket)
+	if l.Err != nil || l.First == 0 {
+		return l.Err
+	}
+	s.Version = event.Version(l.First)
+	r.appendRecord(k.Env, f, &deletion.Record{Kind: deletion.TrimErase, Firsts: []deletion.First{s}}, bucket)
+	return f.awaitRecords(k)
 }
 
 // eraseSnapshots erases some streams to their ends, if they have grown beyond the given versions, and updates these.

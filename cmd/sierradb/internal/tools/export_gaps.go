@@ -215,7 +215,7 @@ func nextNumber(r client.Reply) int64 {
 // snapshots. Neither depends on the events before it.
 func isSnapshot(e *client.Event) bool {
 	if deletion.IsAdapterSnapshots(e.Stream) {
-		return !deletion.IsForeign(e.Stream, e.Name, e.Metadata)
+		return !deletion.IsForeign(e.Stream, e.Name, e.Metadata, e.Payload)
 	}
 	return strings.HasPrefix(e.Stream, route.SnapshotPrefix) &&
 		(e.Name == "Snapshot" || e.Name == deletion.NoticeName(e.Stream))

@@ -21,7 +21,7 @@ func (e *Evaluator) ensureNotice(env *actor.Env, a *event.Append) Verdict {
 	ev := &t.Events[0]
 	name := deletion.NoticeName(ev.Stream)
 	followsLoad := ev.Expected.Kind != event.Any && !ev.GivenTime // an import gives the time
-	if name == "" || !followsLoad || deletion.IsForeign(ev.Stream, ev.Name, ev.Metadata) {
+	if name == "" || !followsLoad || deletion.IsForeign(ev.Stream, ev.Name, ev.Metadata, ev.Payload) {
 		return Verdict{}
 	}
 	isErased, err := e.isErasedSinceLast(streamRef{t.Partition, event.StreamKey{Key: t.Key, ID: ev.Stream}})

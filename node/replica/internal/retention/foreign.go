@@ -68,7 +68,7 @@ func (e *Enforcer) findSnapshot(s event.StreamEnd, done *search, end event.Versi
 			if err := cursor.Event(at, &ev); err != nil {
 				return false, err
 			}
-			if deletion.IsForeign(s.Stream.ID, ev.Name, ev.Metadata) {
+			if deletion.IsForeign(s.Stream.ID, ev.Name, ev.Metadata, ev.Payload) {
 				done.hasForeign = true
 			} else if len(ev.Payload) > 0 { // a notice or an erased event shows nothing
 				return true, nil
