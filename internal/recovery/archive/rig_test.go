@@ -125,6 +125,8 @@ type tickClock struct{ actor.Clock }
 
 func (tickClock) Next(now actor.Instant) int64 { return int64(now) }
 
+func (tickClock) Pass(int64) {}
+
 // A rig connects the shipper of a single bucket with the point writer, as the archiver does.
 type rig struct {
 	*testing.T
@@ -255,7 +257,8 @@ func nextAsk(t *testing.T, w *archive.PointWriter, before *archive.Ask, now acto
 	if isNew && !hadNews || w.HasNews() {
 		t.Fatalf("%+v follows %+v; there were news before it: %t, and after it: %t", a, before, hadNews, w.HasNews())
 	}
-	if a.SavedTick != 0 && a.State.Age != now-actor.Instant(a.SavedTick) { // the ticks of tickClock are instants
+	// The ticks of tickClock are instants. Each further ask of a round adds a nanosecond.
+	if a.SavedTick != 0 && (a.State.Age-now+actor.Instant(a.SavedTick))/actor.Microsecond != 0 {
 		t.Fatalf("at %d, the archive has all up to %d, and the age %d", now, a.SavedTick, a.State.Age)
 	}
 	return a

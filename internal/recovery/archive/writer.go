@@ -15,6 +15,7 @@ import (
 // A round lasts until the pieces have reached its cut, however long that takes.
 type PointWriter struct {
 	WasFenced bool // the store was fenced before this history, which the origin has to say
+	HasPeers  bool // other nodes give ticks, too
 
 	o       *Options
 	history uint64
@@ -65,6 +66,7 @@ type round struct {
 	tick  int64
 	time  int64
 	began actor.Instant
+	ends  []End // that the buckets have named for the tick before; see confirmCut
 }
 
 // heard is what the point writer knows of a bucket.
@@ -155,6 +157,7 @@ func (w *PointWriter) Finish(job *Job, now actor.Instant) {
 // Step begins and ends rounds, and returns the next jobs. time is the time of day, or 0 if that is in doubt.
 // isBusy says in which lanes a job is under way.
 func (w *PointWriter) Step(env *actor.Env, time int64, isBusy [Lanes]bool) (jobs Jobs) {
+	w.confirmCut(env)
 	if !isBusy[Shipping] {
 		jobs[Shipping] = w.endRound(env)
 	}
@@ -190,12 +193,44 @@ func (w *PointWriter) Step(env *actor.Env, time int64, isBusy [Lanes]bool) (jobs
 
 func (w *PointWriter) beginRound(env *actor.Env, time int64) {
 	w.round = round{tick: env.NextTick(), time: time, began: env.Now}
+	w.askForCut()
 	// Rounds keep their rhythm, although the timer that begins them is coarse.
 	w.nextAt = min(max(w.nextAt+w.o.Interval, env.Now+w.o.Interval/2), env.Now+w.o.Interval)
+}
+
+func (w *PointWriter) askForCut() {
 	for b := range w.buckets {
 		w.buckets[b].hasCut = false
 	}
 	w.hasNews = true
+}
+
+// confirmMax is for how long a round asks again. A long queue of appends must not keep it from ending, and only a clock
+// that lags by more than that can then give a tick below the cut.
+const confirmMax = 2 * actor.Second
+
+// confirmCut asks for the cut again until all buckets name the same ends twice. A cause with a tick below the cut may
+// be committed after its bucket has answered. If a routed read shows it, the clock of the client's usual node may still
+// be below the cut, and so the effect gets into a bucket that answers later. The next answers have the cause, too.
+func (w *PointWriter) confirmCut(env *actor.Env) {
+	r := &w.round
+	if !w.HasPeers || len(w.buckets) == 1 || r.tick == 0 || env.Now-r.began >= confirmMax ||
+		slices.ContainsFunc(w.buckets, func(h heard) bool { return !h.hasCut }) {
+		return
+	}
+	isNamed := func(ends []End) bool {
+		return slices.EqualFunc(w.buckets, ends, func(h heard, end End) bool { return h.cut == end })
+	}
+	if isNamed(r.ends) || w.last != nil && isNamed(w.last.Ends) {
+		return
+	}
+	r.ends = nil
+	for b := range w.buckets {
+		r.ends = append(r.ends, w.buckets[b].cut)
+	}
+	r.tick++ // because a leader repeats its answer for the same tick
+	env.PassTick(r.tick)
+	w.askForCut()
 }
 
 // endRound returns the job that writes the point of the round, once all pieces are there.

@@ -148,6 +148,39 @@ func TestPointWriter_NewLeaderVoidsTheCut(t *testing.T) {
 	}
 }
 
+// The first bucket has answered before it committed a cause, and the second after it committed the effect.
+func TestPointWriter_ClusterAsksUntilTheEndsStay(t *testing.T) {
+	s := newScripted(t)
+	s.writer.HasPeers = true
+	tell := func(buckets ...archive.Progress) {
+		for b := range buckets {
+			buckets[b].Tick = s.ask.Tick
+		}
+		s.tell(buckets...)
+		s.now += actor.Millisecond
+		s.stepWriter()
+		s.stepWriter()
+	}
+	began := s.ask.Tick
+	withoutCause, withCause, withEffect := s.answer(0), s.answer(0), s.answer(1)
+	for _, first := range []archive.Progress{withoutCause, withCause} {
+		tell(first, withEffect)
+		if s.ask.SavedTick >= began {
+			t.Fatalf("the ends %v are saved after one answer", s.ask.Saved)
+		}
+	}
+	tell(withCause, withEffect)
+	if want := []archive.End{withCause.Cut, withEffect.Cut}; !slices.Equal(s.ask.Saved, want) {
+		t.Fatalf("the ends %v are saved, want %v", s.ask.Saved, want)
+	}
+
+	saved := s.ask.SavedTick
+	s.play(3*actor.Second + 2*s.o.Interval) // each answer has a further entry
+	if s.ask.SavedTick == saved {
+		t.Error("a round does not end while the logs grow below its cut")
+	}
+}
+
 func TestPointWriter_RoundsKeepTheirRhythm(t *testing.T) {
 	s := newScripted(t)
 	rounds := map[int64]bool{}
