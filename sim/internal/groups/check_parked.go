@@ -55,6 +55,9 @@ func isAmong(listed []parkedEvent, r *model.Record) bool {
 	return slices.ContainsFunc(listed, func(p parkedEvent) bool { return p.Record == r })
 }
 
+// formerLeaderMax is for how long a former leader may answer about a group. It notices within a tick that it is none.
+const formerLeaderMax = 200 * actor.Millisecond
+
 // checkParked reads the parked events of a group without lag: all others must be processed, or held.
 func (t *Team) checkParked(g *groupModel, count int) (listed []parkedEvent) {
 	w := t.w
@@ -89,7 +92,14 @@ func (t *Team) checkParked(g *groupModel, count int) (listed []parkedEvent) {
 		}
 	}
 	w.Counters.Add("events parked", uint64(count))
-	if len(open) > 0 || len(listed) > count || len(listed)+unlisted < count {
+	isMiscounted := len(listed) > count || len(listed)+unlisted < count
+	if isMiscounted && len(w.Machines) > 1 {
+		w.Pass(formerLeaderMax)
+		if again := t.ask("EGROUP", "STATE", g.Name); int(world.Field64(&again, "parked")) != count {
+			return nil
+		}
+	}
+	if len(open) > 0 || isMiscounted {
 		w.Violate(model.Violated("D12 nothing lost",
 			"group %s has no lag, and lists %d of %d parked events; neither processed "+
 				"nor among them are %v", g.Name, len(listed), count, namesOf(open)))
@@ -148,8 +158,8 @@ func (t *Team) acknowledgeParked(g *groupModel, p parkedEvent) {
 		return isAmong(t.parkedIn(g, &page, 0, nil), p.Record) && g.newest[bucket] == table
 	}
 	listed := isListed()
-	if listed && len(t.w.Machines) > 1 { // a former leader may have answered, which notices within a tick that it is none
-		t.w.Pass(200 * actor.Millisecond)
+	if listed && len(t.w.Machines) > 1 {
+		t.w.Pass(formerLeaderMax)
 		listed = isListed()
 	}
 	if listed {
