@@ -196,8 +196,20 @@ func (g *movedGroup) askState() {
 	}
 	r, moves := world.Choose(g.rand, records...), len(g.moves)
 	g.send(func(_ *world.Line, reply resp3.Value) {
-		g.w.Violate(g.checkState(r, world.FieldText(&reply, "state"), moves))
+		if !g.sharesID(r) {
+			g.w.Violate(g.checkState(r, world.FieldText(&reply, "state"), moves))
+		}
 	}, "EGROUP", "STATE", movedName, "EVENT", r.ID.String())
+}
+
+// sharesID says whether another event has the same id, which only has to be unique in its partition.
+func (g *movedGroup) sharesID(r *model.Record) bool {
+	for _, p := range g.w.Model.Partitions {
+		if slices.ContainsFunc(p.Records, func(other *model.Record) bool { return other != r && other.ID == r.ID }) {
+			return true
+		}
+	}
+	return false
 }
 
 // finish demands that the group delivers all that its moves ask for.

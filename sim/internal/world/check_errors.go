@@ -187,7 +187,8 @@ func (ck *ErrorChecker) QueueWasFull(req *Request) bool {
 	bucket := ck.Model.BucketOf(req.Append.Partition)
 	wasStalled := slices.ContainsFunc(w.Machines, func(m *Machine) bool { return m.StalledUntil > req.CallAt })
 	hasOwnAppends := len(ck.Model.Buckets[bucket].Own) > 0 || w.HasGroups // the leader may append at any time
-	if wasStalled || hasOwnAppends || w.HasScenario {
+	isUpgrading := w.Upgrader.isSent && !w.Upgrader.isAcknowledged        // which appends a record to each bucket
+	if wasStalled || hasOwnAppends || isUpgrading || w.HasScenario {
 		return true
 	}
 	for i := len(w.History) - 1; i >= 0; i-- {
