@@ -63,10 +63,11 @@ type PointWriter struct {
 
 // round is a cut that is being taken, or shipped. Its tick is 0 between rounds.
 type round struct {
-	tick  int64
-	time  int64
-	began actor.Instant
-	ends  []End // that the buckets have named for the tick before; see confirmCut
+	tick      int64
+	time      int64
+	began     actor.Instant
+	ends      []End // that the buckets have named for the tick before; see confirmCut
+	isLastAsk bool  // the buckets were asked for this tick after confirmMax
 }
 
 // heard is what the point writer knows of a bucket.
@@ -214,7 +215,7 @@ const confirmMax = 2 * actor.Second
 // be below the cut, and so the effect gets into a bucket that answers later. The next answers have the cause, too.
 func (w *PointWriter) confirmCut(env *actor.Env) {
 	r := &w.round
-	if !w.HasPeers || len(w.buckets) == 1 || r.tick == 0 || env.Now-r.began >= confirmMax ||
+	if !w.HasPeers || len(w.buckets) == 1 || r.tick == 0 || r.isLastAsk ||
 		slices.ContainsFunc(w.buckets, func(h heard) bool { return !h.hasCut }) {
 		return
 	}
@@ -228,6 +229,7 @@ func (w *PointWriter) confirmCut(env *actor.Env) {
 	for b := range w.buckets {
 		r.ends = append(r.ends, w.buckets[b].cut)
 	}
+	r.isLastAsk = env.Now-r.began >= confirmMax
 	r.tick++ // because a leader repeats its answer for the same tick
 	env.PassTick(r.tick)
 	w.askForCut()

@@ -181,6 +181,25 @@ func TestPointWriter_ClusterAsksUntilTheEndsStay(t *testing.T) {
 	}
 }
 
+// The first bucket answers at once, without a cause. The second stalls, and then answers with the effect.
+func TestPointWriter_ClusterAsksAgainAfterASlowAnswer(t *testing.T) {
+	s := newScripted(t)
+	s.writer.HasPeers = true
+	began := s.ask.Tick
+	withoutCause, withEffect := s.answer(0), s.answer(1)
+	s.tell(withoutCause)
+	s.now += 2100 * actor.Millisecond
+	s.stepWriter()
+	s.tell(withEffect)
+	for range 3 {
+		s.now += actor.Millisecond
+		s.stepWriter()
+	}
+	if s.ask.SavedTick >= began {
+		t.Errorf("the ends %v are saved after one answer", s.ask.Saved)
+	}
+}
+
 func TestPointWriter_RoundsKeepTheirRhythm(t *testing.T) {
 	s := newScripted(t)
 	rounds := map[int64]bool{}

@@ -35,8 +35,9 @@ type ownProposal struct {
 	tick  int64
 }
 
-// proposalsKept is for how many logical ticks a proposal is remembered. The ask for a cut takes less time to arrive.
-const proposalsKept = int64(5 * actor.Second)
+// proposalsKept is for how many logical ticks a proposal is remembered. The asks for a cut take less time: they are
+// repeated for two seconds, and each of the last two may take five seconds to arrive.
+const proposalsKept = int64(15 * actor.Second)
 
 // NoteShipped notes up to which entry the archive has the log.
 func (t *Tracker) NoteShipped(index uint64) { t.shipped = index }

@@ -3,6 +3,7 @@ package cuts
 import (
 	"testing"
 
+	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
 )
@@ -33,4 +34,13 @@ func TestCut_EndsBeforeLaterProposals(t *testing.T) {
 	cuts.NoteOwnProposal(9, 201+proposalsKept) // the first proposal is dropped
 	f(199, 0, true)
 	f(200, 6, false)
+}
+
+func TestCut_AnswersTheLastAskOfASlowRound(t *testing.T) {
+	var cuts Tracker
+	cuts.NoteOwnProposal(4, 200)
+	cuts.NoteOwnProposal(9, 200+int64(12*actor.Second))
+	if end, isTooLate, err := cuts.Cut(ownLog(9), 199); end.Index != 3 || isTooLate || err != nil {
+		t.Errorf("the cut ends at entry %d, want 3; too late: %t; %v", end.Index, isTooLate, err)
+	}
 }
