@@ -91,7 +91,9 @@ func TestErase_SparesOtherStreamsWithTheIDsOfSnapshots(t *testing.T) {
 		c.want("", "ETRIM camera-{7} MAXLEN 0 ERASE")
 		c.want("", "EAPPEND snapshot-camera-{7} Photographed EXPECTED_VERSION "+expected)
 	}
-	c.wantNames("snapshot-camera-{7}", []string{"Photographed", "Photographed"})
+	c.want("", "ETRIM camera-{7} MAXLEN 0 ERASE")
+	c.want("", "EAPPEND snapshot-camera-{7} Forgotten EXPECTED_VERSION 1")
+	c.wantNames("snapshot-camera-{7}", []string{"Photographed", "Photographed", "Forgotten"})
 }
 
 func TestErase_TakesNoEventWithDataForANotice(t *testing.T) {
@@ -115,6 +117,15 @@ func TestErase_TakesTheTrimmedSnapshotsOfASparedStream(t *testing.T) {
 	c.want("", "ETRIM account MAXLEN 0 ERASE")
 	c.wantDeleted("account/0! snapshot-{account}/0!", since, "")
 	c.wantNames("snapshot-{account}", []string{"Noted"})
+}
+
+func TestErase_RefusesTheSnapshotOfAnEarlierLoadInASparedStream(t *testing.T) {
+	c := openFiltered(t, 1)
+	c.add("account Opened PAYLOAD secret")
+	c.add("snapshot-{account} Invalidated")
+	c.want("", "ETRIM account MAXLEN 0 ERASE")
+	c.want("WRONGVER", "EAPPEND snapshot-{account} Snapshot PAYLOAD secret EXPECTED_VERSION 0")
+	c.wantNames("snapshot-{account}", []string{"Invalidated", "Reset"})
 }
 
 func TestErase_JudgesAStreamOfSnapshotsByMoreThanItsLastEvent(t *testing.T) {

@@ -54,9 +54,7 @@ func IsAdapterSnapshots(stream string) bool {
 // program may have chosen such an id. A snapshot of the clients has a fixed name, and a revision in its metadata. One
 // of the two is enough, because a spared snapshot would keep erased data. The adapter stores a number as the metadata.
 func IsForeign(stream, name string, metadata, payload []byte) bool {
-	// The manual of 0.11.0 has its readers append Forgotten to the clients' snapshots, too.
-	isNotice := len(payload) == 0 && (name == NoticeName(stream) || name == "Forgotten")
-	if !IsSnapshots(stream) || isNotice || name == event.ErasedName {
+	if !IsSnapshots(stream) || IsNotice(stream, name, payload) || name == event.ErasedName {
 		return false
 	}
 	if strings.HasPrefix(stream, route.SnapshotPrefix) {
@@ -105,6 +103,12 @@ func NoticeName(stream string) string {
 		return "Forgotten" // the adapter would repeat its append after any other event
 	}
 	return ""
+}
+
+// IsNotice says whether an event in a stream of snapshots is such an empty event.
+func IsNotice(stream, name string, payload []byte) bool {
+	// The manual of 0.11.0 has its readers append Forgotten to the clients' snapshots, too.
+	return len(payload) == 0 && (name == NoticeName(stream) || name == "Forgotten")
 }
 
 // ErasuresOf returns the stream of the own partition that has an empty event for each erasure of some snapshots. These

@@ -24,17 +24,8 @@ func (r *Router) eraseWithSnapshots(k *await.Task, f *deleting, record *deletion
 			continue
 		}
 		key := event.StreamKey{Key: stream.Key, ID: id}
-		isSpared, err := r.isSpared(k, f.Deletion.Partition, key)
-		if err == nil && isSpared {
-			err = r.eraseTrimmed(k, f, deletion.First{Partition: f.Deletion.Partition, Stream: key})
-		}
-		if err != nil {
-			return err
-		}
-		if isSpared {
-			continue
-		}
 		snapshots = append(snapshots, deletion.First{Partition: f.Deletion.Partition, Stream: key})
+		// A stream that will be spared needs this note, too, because its first snapshot may be under way.
 		t.Events = append(t.Events, event.NewEvent{Stream: deletion.ErasuresOf(key).ID, Name: "erased"})
 	}
 	if err := r.eraseSnapshots(k, f, snapshots); err != nil {
@@ -47,13 +38,14 @@ func (r *Router) eraseWithSnapshots(k *await.Task, f *deleting, record *deletion
 	return r.eraseSnapshots(k, f, snapshots)
 }
 
-// isSpared says whether an erasure leaves a stream alone, although its id is that of the erased stream's snapshots.
-func (r *Router) isSpared(k *await.Task, p event.PartitionID, snapshots event.StreamKey) (bool, error) {
+// isSpared says whether an erasure leaves a stream alone, although its id is that of the erased stream's snapshots. It
+// judges the events up to the version last.
+func (r *Router) isSpared(k *await.Task, s *deletion.First, last uint64) (bool, error) {
 	// The stream's last events may be erased, or may be those by which a program makes the clients ignore the snapshots.
 	// So the stream is read backwards until a snapshot is found, which is nearly always on the first page.
 	var check foreignCheck
 	page := event.Selection{
-		Kind: event.ScanStream, Partition: p, Stream: snapshots, To: event.NoVersion, Limit: firstPage, Reverse: true,
+		Kind: event.ScanStream, Partition: s.Partition, Stream: s.Stream, To: last, Limit: firstPage, Reverse: true,
 	}
 	for {
 		q := &event.Query{Sink: &check, Selection: page}
@@ -92,18 +84,19 @@ func (c *foreignCheck) Event(ev *event.Event) bool {
 
 // eraseTrimmed erases the trimmed events of a spared stream. They can't be read, so snapshots may be among them, which
 // the archive would keep and an undo would bring back.
-func (r *Router) eraseTrimmed(k *await.Task, f *deleting, s deletion.First) error {
+func (r *Router) eraseTrimmed(k *await.Task, f *deleting, s *deletion.First) error {
 	bucket := r.Bucket(s.Partition)
 	l := r.awaitLookup(k, event.Selection{Kind: event.LastVersion, Partition: s.Partition, Stream: s.Stream}, bucket)
-	if l.Err != nil || l.First == 0 {
+	if l.Err != nil || event.Version(l.First) <= s.Version {
 		return l.Err
 	}
 	s.Version = event.Version(l.First)
-	r.appendRecord(k.Env, f, &deletion.Record{Kind: deletion.TrimErase, Firsts: []deletion.First{s}}, bucket)
+	r.appendRecord(k.Env, f, &deletion.Record{Kind: deletion.TrimErase, Firsts: []deletion.First{*s}}, bucket)
 	return f.awaitRecords(k)
 }
 
-// eraseSnapshots erases some streams to their ends, if they have grown beyond the given versions, and updates these.
+// eraseSnapshots erases some streams to their ends, if they have grown beyond the given versions and are not spared.
+// It updates these versions.
 func (r *Router) eraseSnapshots(k *await.Task, f *deleting, snapshots []deletion.First) error {
 	for i := range snapshots {
 		s := &snapshots[i]
@@ -114,6 +107,16 @@ func (r *Router) eraseSnapshots(k *await.Task, f *deleting, snapshots []deletion
 		}
 		next := event.Version(l.Last + 1)
 		if !l.Found || next <= s.Version {
+			continue
+		}
+		isSpared, err := r.isSpared(k, s, l.Last)
+		if err == nil && isSpared {
+			err = r.eraseTrimmed(k, f, s)
+		}
+		if err != nil {
+			return err
+		}
+		if isSpared {
 			continue
 		}
 		k.Hooks.Sometimes("router: snapshots erased")

@@ -24,6 +24,9 @@ func (e *Evaluator) ensureNotice(env *actor.Env, a *event.Append) Verdict {
 	if name == "" || !followsLoad || deletion.IsForeign(ev.Stream, ev.Name, ev.Metadata, ev.Payload) {
 		return Verdict{}
 	}
+	if len(t.Events) == 1 && deletion.IsNotice(ev.Stream, ev.Name, ev.Payload) { // it changes the version itself
+		return Verdict{}
+	}
 	isErased, err := e.isErasedSinceLast(streamRef{t.Partition, event.StreamKey{Key: t.Key, ID: ev.Stream}})
 	if err != nil {
 		return readFailed("looking for an erasure of the snapshots", err)
