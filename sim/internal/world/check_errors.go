@@ -96,6 +96,7 @@ func (ck *ErrorChecker) checkCause(req *Request) *model.Violation {
 	case ck.settingsExplain(req, code) && !req.NoExcuse:
 		return nil
 	case ck.settingsExplain(req, code) && req.Append == nil, // leaders are still handed over after the start
+		code == "BUSY" && ck.settingsExplain(req, code), // a leader's own record may fill a small queue at any time
 		ck.failsUntilRepaired(req, code):
 		if req.NoExcuse {
 			w.Clients[req.Client].askAgain(req)
