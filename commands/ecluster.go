@@ -14,7 +14,7 @@ var ECluster = Module{
 		Name: "ECLUSTER",
 		Usage: "[STATE] | DRAIN <node> [<node> ...] | UNDRAIN <node> [<node> ...] | REMOVE <node> [<node> ...] | " +
 			"DEMOTE <node> [<node> ...] | UNDEMOTE <node> [<node> ...] | FACTOR <copies> | ACCEPT-LOSS | " +
-			"RECOVER [<node> ...] | UPGRADE | ACCEPT-CLOCK | REWIND | CLIENTS | READERS",
+			"RECOVER [<node> ...] | UPGRADE [FORCE] | ACCEPT-CLOCK | REWIND | CLIENTS | READERS",
 		Summary: "Show the state of the nodes and buckets, or change the cluster.",
 		Group:   "server",
 		Since:   "0.2.0",
@@ -58,6 +58,9 @@ var ECluster = Module{
 			"UPGRADE to format 8 changes consumer groups: an event that is parked afterwards will [hold back its " +
 				"stream](../guides/consumer-groups.md#parked-events), even in an existing group. The reply names these " +
 				"groups after its OK, and so does the node's log.",
+			"From format 8 on, each MAXAGE also deletes the [snapshots](../guides/aggregates.md#snapshots) of expired " +
+				"events. If the streams of a stored policy have snapshots, UPGRADE fails with INVALIDARG and names that policy, " +
+				"unless you add FORCE.",
 			"ACCEPT-CLOCK ends [a pause of retention](../operating/troubleshooting.md#wrong-clocks) by declaring that the " +
 				"clock is correct. Retention policies then delete the events that are too old by this clock. The command is safe " +
 				"to repeat. It fails with UNAVAILABLE unless the clocks of a majority of each bucket's voters agree.",
@@ -92,6 +95,8 @@ var eclusterSubs = Keywords{
 	"ACCEPT-CLOCK", "REWIND", "CLIENTS", "READERS",
 }
 
+var upgradeOptions = Keywords{"FORCE"}
+
 // clusterRecords are the subcommands that append a record to each bucket, and what the node's log says of them.
 var clusterRecords = map[string]struct {
 	kind event.DeletionKind
@@ -111,6 +116,9 @@ func (c *ecluster) Parse(a *Args) error {
 		}
 		if record, appends := clusterRecords[c.sub]; appends {
 			c.query = event.Query{Selection: event.Selection{Kind: event.Delete}, Deletion: &event.Deletion{Kind: record.kind}}
+		}
+		if c.sub == "UPGRADE" {
+			c.query.Deletion.Force = a.Accept(upgradeOptions)
 		}
 		if c.sub == "READERS" {
 			c.query.Kind, c.query.Status = event.ListClients, &status.ClientsRequest{AllNodes: true}

@@ -59,10 +59,8 @@ var EKeep = Module{
 				"that another client sets at the same moment.",
 			"MAXAGE also deletes a [snapshot](../guides/aggregates.md#snapshots) of an aggregate, once all events that the " +
 				"aggregate's stream had before that snapshot have expired. DRYRUN does not count snapshots. Trims and MAXLEN " +
-				"delete no snapshot, because it may be the only copy of a state.",
-			"A MAXAGE that was set before the [upgrade to store format 8](../operating/upgrading.md#ecluster-upgrade) " +
-				"deletes no snapshots, even if you repeat or raise it. When you repeat it, the node logs a warning. To make " +
-				"it delete snapshots, lower it, or remove the policy and set it again with FORCE.",
+				"delete no snapshot, because it may be the only copy of a state. Snapshots expire only from [store " +
+				"format 8](../operating/upgrading.md#ecluster-upgrade) on.",
 			"To set a policy, the user needs the right to delete in all streams that the policy can match. LIST shows only " +
 				"the policies that apply to some stream in which the user may delete.",
 			"A policy trims right after the reply, and then every hour, or every tenth of MAXAGE if that is shorter. An " +

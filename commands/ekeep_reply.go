@@ -30,15 +30,13 @@ func overruledRules(rule event.Rule, listed []event.ShownRule) (narrower []event
 func replyRules(call *Call, rules []event.ShownRule) {
 	call.Array(len(rules))
 	for _, rule := range rules {
-		call.Map(7)
+		call.Map(6)
 		replyScope(call, "prefix", rule.Prefix, !rule.Exact)
 		replyScope(call, "stream", rule.Prefix, rule.Exact)
 		call.Simple("max_age")
 		call.intOrNull(rule.MaxAge, rule.MaxAge > 0)
 		call.Simple("max_length")
 		call.intOrNull(int64(rule.MaxLength), rule.MaxLength > 0)
-		call.Simple("expires_snapshots")
-		call.Bool(rule.Snapshots)
 		call.Simple("complete")
 		call.Bool(rule.Complete)
 		replyPrefixes(call, "overruled_by", overrulingRules(rule.Rule, rules))

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"sierradb/core/event"
@@ -78,4 +79,44 @@ func TestUpgrade_BeginsTheRefusalOfAGroupWithoutAStart(t *testing.T) {
 	c.want("", "ECLUSTER UPGRADE")
 	c.want("", "EGROUP CREATE deployed PREFIX k")
 	c.want("INVALIDARG", "EGROUP CREATE new PREFIX k")
+}
+
+func TestUpgrade_NeedsForceIfSnapshotsWillExpire(t *testing.T) {
+	for policies, want := range map[string]string{
+		"PREFIX a- MAXAGE 60000":                                    "INVALIDARG",
+		"STREAM a-1 MAXAGE 60000":                                   "INVALIDARG",
+		"PREFIX {Shop} MAXAGE 60000":                                "",
+		"PREFIX {Shop}events- MAXAGE 60000":                         "INVALIDARG",
+		"PREFIX a- MAXAGE 60000; PREFIX snapshot-{a- MAXAGE 120000": "INVALIDARG",
+		"PREFIX a- MAXAGE 60000; PREFIX snapshot-{a- MAXAGE 60000":  "",
+		"PREFIX a- MAXLEN 5; PREFIX b- MAXAGE 60000":                "",
+	} {
+		t.Run(policies, func(t *testing.T) {
+			c, _ := openUpgraded(t, 2, 0)
+			c.want("", "EAPPEND snapshot-{a-1} Snapshot")
+			c.want("", "EAPPEND {Shop}snapshots-1 Saved METADATA 1")
+			for policy := range strings.SplitSeq(policies, "; ") {
+				c.want("", "EKEEP "+policy)
+			}
+			c.want(want, "ECLUSTER UPGRADE")
+			if format := c.db.node.Store().Format(); (format == segment.Format8) != (want == "") {
+				t.Errorf("the store has format %d", format)
+			}
+		})
+	}
+}
+
+func TestUpgrade_LetsSnapshotsExpireUnderAStoredPolicy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := openUpgraded(t, 2, 0)
+		c.want("", "EKEEP PREFIX a- MAXAGE 20000")
+		c.want("", "EAPPEND a-1 Opened")
+		c.want("", "EAPPEND snapshot-{a-1} Snapshot PAYLOAD secret")
+		<-time.After(30 * time.Second)
+		c.wantNames("a-1", nil)
+		c.wantNames("snapshot-{a-1}", []string{"Snapshot"})
+		c.want("", "ECLUSTER UPGRADE FORCE")
+		<-time.After(5 * time.Second)
+		c.wantNames("snapshot-{a-1}", nil)
+	})
 }

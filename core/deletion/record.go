@@ -158,9 +158,6 @@ func (r *Record) appendTo(b []byte) []byte {
 		b = varint.Append(varint.AppendBytes(b, r.Expiry.Prefix), uint64(r.Expiry.Through))
 	case Keep, KeepStream:
 		b = appendRule(b, r.Rule)
-		if r.Rule.Snapshots {
-			b = varint.Append(b, 1)
-		}
 	case Purge:
 		b = varint.Append(b, uint64(r.Archival.Purged))
 	case PurgeErased:
@@ -196,7 +193,6 @@ func Decode(ev *event.Event) Record {
 		rec.Expiry = Expiry{r.text(), Mark(r.Uint())}
 	case Keep, KeepStream:
 		rec.Rule = r.rule(rec.Kind == KeepStream)
-		rec.Rule.Snapshots = len(r.Rest) > 0
 	case Purge:
 		rec.Archival.Purged = Mark(r.Uint())
 	case PurgeErased:

@@ -117,25 +117,3 @@ func ErasuresOf(snapshots event.StreamKey) event.StreamKey {
 	hash := uuid.NewSHA1(snapshots.Key, []byte(snapshots.ID))
 	return event.StreamKey{Key: Stream.Key, ID: "{" + streamID + "}erased/" + hash.String()}
 }
-
-// RulesWithSnapshots returns the indexes of the retention policies under which snapshots expire. Encodings have these
-// in a list of their own, which only format 8 can need.
-func RulesWithSnapshots(rules []event.Rule) (indexes []uint64) {
-	for i, r := range rules {
-		if r.Snapshots {
-			indexes = append(indexes, uint64(i))
-		}
-	}
-	return indexes
-}
-
-// SetRulesWithSnapshots is the reverse of [RulesWithSnapshots]. It returns false if an index is out of range.
-func SetRulesWithSnapshots(rules []event.Rule, indexes []uint64) bool {
-	for _, i := range indexes {
-		if i >= uint64(len(rules)) {
-			return false
-		}
-		rules[i].Snapshots = true
-	}
-	return true
-}

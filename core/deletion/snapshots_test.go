@@ -40,18 +40,3 @@ func TestSnapshotsOf(t *testing.T) {
 		}
 	}
 }
-
-func TestRule_KeepsWhetherSnapshotsExpire(t *testing.T) {
-	s := NewState(4)
-	want := []event.Rule{
-		{Prefix: "a", MaxAge: 1}, {Prefix: "a", MaxAge: 2, Exact: true, Snapshots: true}, {Prefix: "b", MaxAge: 3},
-		{Prefix: "c", MaxAge: 4, Snapshots: true},
-	}
-	for _, rule := range want {
-		ev := RuleRecord(rule).Transaction(4).Events[0]
-		s.Apply(new(Decode(&event.Event{Name: ev.Name, Payload: ev.Payload})))
-	}
-	if got := DecodeState(s.Append(nil), 4).Rules(); !slices.Equal(got, want) {
-		t.Errorf("the rules are %+v, want %+v", got, want)
-	}
-}

@@ -226,8 +226,7 @@ func (s *State) Append(b []byte) []byte {
 	b = s.timeline.Append(appendRules(b, prefixes))
 	b = appendRules(b, exact)
 	b = varint.Append(b, uint64(s.archival.Purged), s.archival.History, uint64(s.archival.Erased))
-	withSnapshots := RulesWithSnapshots(s.rules)
-	b = varint.Append(varint.Append(b, uint64(len(withSnapshots))), withSnapshots...)
+	b = varint.Append(b, 0) // the list "unused" of docs/internals/format.md
 	if s.lacksErasures {
 		return b
 	}
@@ -273,10 +272,9 @@ func DecodeState(b []byte, partitions int) *State {
 	if len(r.Rest) > 0 {
 		s.archival.Erased = Mark(r.Uint())
 	}
-	var withSnapshots []uint64
 	if len(r.Rest) > 0 {
-		for range r.Count(1) {
-			withSnapshots = append(withSnapshots, r.Uint())
+		for range r.Count(1) { // the list "unused"
+			r.Uint()
 		}
 	}
 	s.lacksErasures = len(r.Rest) == 0
@@ -290,7 +288,7 @@ func DecodeState(b []byte, partitions int) *State {
 	if !s.lacksErasures {
 		s.trimmed = r.bloom()
 	}
-	if r.Bad || !SetRulesWithSnapshots(s.rules, withSnapshots) {
+	if r.Bad {
 		return nil
 	}
 	// Older releases have stored them in the order of their records.

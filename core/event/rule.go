@@ -13,9 +13,6 @@ type Rule struct {
 	MaxAge    int64  // milliseconds since an event was stored; 0: any
 	MaxLength uint64 // newest events; 0: all
 	Exact     bool
-	// Snapshots says that the snapshots of the streams expire with their events. The store sets it for a MaxAge that is
-	// new in format 8.
-	Snapshots bool
 }
 
 // Limits says whether the policy deletes anything.

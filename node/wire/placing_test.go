@@ -325,16 +325,6 @@ func TestReply_ExactRules(t *testing.T) {
 	}
 }
 
-func TestReply_RulesWithSnapshots(t *testing.T) {
-	prefix := event.Rule{Prefix: "q", MaxAge: 1000}
-	exact := event.Rule{Prefix: "p", MaxAge: 1000, Exact: true, Snapshots: true}
-	var got Reply
-	err := DecodeReply(AppendReply(nil, &Reply{Rules: []event.Rule{exact, prefix}, Format: segment.Format8}, nil), &got)
-	if err != nil || !slices.Equal(got.Rules, []event.Rule{prefix, exact}) {
-		t.Errorf("the reply is decoded as %+v: %v", got, err)
-	}
-}
-
 // The fields come last, where a node of version 12 does not look.
 func TestReads_WithTrimmed(t *testing.T) {
 	for _, scope := range []event.TrimmedScope{{IsAsked: true}, {IsAsked: true, HasKey: true, Key: [16]byte{1}}} {

@@ -35,7 +35,6 @@ type StoreContents struct {
 	Jobs      []uuid.UUID            // the sorted ids of the events that the group has yet to deliver
 
 	// Only samples of format 8 have these.
-	Expiring  []string            // the prefixes of the policies under which snapshots expire
 	Snapshots string              // a stream whose only snapshot was erased, so that it refuses the next one
 	Steered   []SteeredGroup      // the groups of the streams job-*
 	Resumed   map[string][]string // what each of them delivers after a RESUME and a REPLAY

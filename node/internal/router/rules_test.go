@@ -15,30 +15,6 @@ func routerOfFormat(format segment.StoreFormat) *Router {
 	return New(&Options{Format: func() segment.StoreFormat { return format }})
 }
 
-func TestExpiresSnapshots_OnlyForANewAgeInFormat8(t *testing.T) {
-	f := func(format segment.StoreFormat, rule event.Rule, want bool, stored ...event.Rule) {
-		t.Helper()
-		d := &event.Deletion{Rule: rule}
-		for _, old := range stored {
-			d.Rules = append(d.Rules, event.ShownRule{Rule: old})
-		}
-		if got := routerOfFormat(format).expiresSnapshots(d); got != want {
-			t.Errorf("%+v in format %d beside %+v: got %t", rule, format, stored, got)
-		}
-	}
-	old := event.Rule{Prefix: "a", MaxAge: 1000}
-	f(segment.Format7, old, false)
-	f(segment.Format8, old, true)
-	f(segment.Format8, old, false, old)
-	f(segment.Format8, event.Rule{Prefix: "a", MaxAge: 1000, MaxLength: 5}, false, old)
-	f(segment.Format8, event.Rule{Prefix: "a", MaxAge: 2000}, false, old)
-	f(segment.Format8, event.Rule{Prefix: "a", MaxAge: 500}, true, old)
-	f(segment.Format8, old, true, event.Rule{Prefix: "a", MaxLength: 5})
-	f(segment.Format8, old, true, event.Rule{Prefix: "a", MaxAge: 500, Snapshots: true})
-	f(segment.Format8, old, true, event.Rule{Prefix: "a", MaxAge: 1000, Snapshots: true})
-	f(segment.Format8, event.Rule{Prefix: "a", MaxLength: 5}, false)
-}
-
 // warningCount is hooks that count the warnings of mistakes.
 type warningCount struct {
 	actor.NoHooks
@@ -96,22 +72,4 @@ func TestCheckRule_NamesAllReasons(t *testing.T) {
 			}
 		}
 	}
-}
-
-func TestWarnOfKeptSnapshots_OnlyForAnOldAgeInFormat8(t *testing.T) {
-	f := func(format segment.StoreFormat, rule event.Rule, want int) {
-		t.Helper()
-		hooks := new(warningCount)
-		routerOfFormat(format).warnOfKeptSnapshots(&actor.Env{Hooks: hooks}, rule)
-		if hooks.n != want {
-			t.Errorf("%+v in format %d: got %d warnings, want %d", rule, format, hooks.n, want)
-		}
-	}
-	f(segment.Format8, event.Rule{Prefix: "a", MaxAge: 1000}, 1)
-	f(segment.Format8, event.Rule{Prefix: "a", MaxAge: 1000, Exact: true}, 1)
-	f(segment.Format7, event.Rule{Prefix: "a", MaxAge: 1000}, 0)
-	f(segment.Format8, event.Rule{Prefix: "a", MaxAge: 1000, Snapshots: true}, 0)
-	f(segment.Format8, event.Rule{Prefix: "a", MaxLength: 5}, 0)
-	f(segment.Format8, event.Rule{Prefix: "snapshot-{a", MaxAge: 1000}, 0)
-	f(segment.Format8, event.Rule{MaxAge: 1000}, 0)
 }

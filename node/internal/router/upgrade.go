@@ -1,8 +1,10 @@
 package router
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"sierradb/core/deletion"
 	"sierradb/core/event"
@@ -10,6 +12,7 @@ import (
 	"sierradb/core/status"
 	"sierradb/node/coordinator"
 	"sierradb/node/internal/await"
+	"sierradb/node/replica"
 	"sierradb/node/wire"
 )
 
@@ -28,9 +31,68 @@ func (r *Router) raiseFormat(k *await.Task, f *deleting) error {
 		if err := r.findHolding(k, f.Deletion); err != nil {
 			return err
 		}
+		if err := r.checkExpiringSnapshots(k, f); err != nil {
+			return err
+		}
 	}
 	r.appendEverywhere(k.Env, f, &deletion.Record{Kind: deletion.Upgrade})
 	return nil
+}
+
+// checkExpiringSnapshots refuses an upgrade with which stored snapshots would begin to expire, because a snapshot may
+// be the only copy of a state (decision 0360).
+func (r *Router) checkExpiringSnapshots(k *await.Task, f *deleting) error {
+	if f.Deletion.Force {
+		return nil
+	}
+	byBucket, err := r.readRules(k, f)
+	if err != nil {
+		return err
+	}
+	rules := mergeRules(byBucket)
+	var expiring []event.Rule
+	for _, rule := range rules {
+		expires, err := r.letsSnapshotsExpire(k, rule.Rule, rules)
+		if err != nil {
+			return fmt.Errorf("%w; the upgrade can't tell whether snapshots will expire: repeat it, or add FORCE", err)
+		}
+		if expires {
+			expiring = append(expiring, rule.Rule)
+		}
+	}
+	if len(expiring) == 0 {
+		return nil
+	}
+	k.Hooks.Sometimes("router: upgrade refused for snapshots")
+	return fmt.Errorf("%w: STRICT: from format 8 on, a MAXAGE also deletes the snapshots of expired events, and the "+
+		"streams of a policy have snapshots; that policy is %s: add FORCE to let them expire, or replace MAXAGE by MAXLEN "+
+		"if a snapshot is the only copy of a state", event.ErrInvalid, describeFirst(expiring))
+}
+
+// letsSnapshotsExpire says whether the streams of a policy may have snapshots that no policy deletes as early so far.
+func (r *Router) letsSnapshotsExpire(
+	k *await.Task, rule event.Rule, all []event.ShownRule,
+) (isFound bool, err error) {
+	if rule.MaxAge == 0 {
+		return false, nil
+	}
+	for _, prefix := range deletion.SnapshotPrefixes(rule) {
+		expiresAlready := slices.ContainsFunc(all, func(own event.ShownRule) bool {
+			return own.MaxAge > 0 && own.MaxAge <= rule.MaxAge && own.AppliesTo(prefix) && (rule.Exact || !own.Exact)
+		})
+		if expiresAlready {
+			continue
+		}
+		for range r.askEverywhere(k, event.Selection{Kind: event.ListStreams, Prefix: prefix, Limit: 1}) {
+			l := k.Next().(*replica.Lookup)
+			err = cmp.Or(err, l.Err)
+			isFound = isFound || len(l.Streams) > 0
+		}
+		if isFound || err != nil {
+			break
+		}
+	}
+	return isFound, err
 }
 
 // findHolding finds the groups that begin to hold streams with the upgrade. A corrupt catalog does not stop the

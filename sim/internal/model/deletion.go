@@ -68,9 +68,8 @@ func (r *Record) IsDeleted() bool { return r.Erased.Happened() || r.Trimmed.Happ
 
 // Rule is a record that sets a retention policy, or ends it.
 type Rule struct {
-	event.Rule    // as it was asked for, so without Snapshots
-	By            *Record
-	WithSnapshots bool
+	event.Rule
+	By *Record
 }
 
 // SameScope says whether one of two policies replaces the other.
@@ -145,9 +144,7 @@ func (m *Model) landRecord(bucket int, by *Record) *Violation {
 	case deletion.Expire:
 		return m.expire(bucket, by, rec.Expiry)
 	case deletion.Keep, deletion.KeepStream:
-		withSnapshots := rec.Rule.Snapshots
-		rec.Rule.Snapshots = false
-		m.Buckets[bucket].Rules = append(m.Buckets[bucket].Rules, Rule{rec.Rule, by, withSnapshots})
+		m.Buckets[bucket].Rules = append(m.Buckets[bucket].Rules, Rule{rec.Rule, by})
 		if !m.isAsked(func(d *Deletion) bool { return d.Rule != nil && *d.Rule == rec.Rule }) {
 			return Violated("D11 asked", "entry %d of bucket %d sets the rule %+v, and no client has asked for that",
 				by.Index, bucket, rec.Rule)

@@ -106,15 +106,35 @@ func (m *Model) SourceOf(snapshot *Record) []*Record {
 	return nil
 }
 
-// ExpiresSnapshots says whether a bucket has a policy under which the snapshots of a stream expire.
+// ExpiresSnapshots says whether a bucket has a policy under which the snapshots of a stream expire in the
+// newest format.
 func (b *BucketLog) ExpiresSnapshots(stream string, fits func(event.Rule) bool) bool {
 	for i, r := range b.Rules {
 		isReplaced := slices.ContainsFunc(b.Rules[i+1:], func(o Rule) bool { return SameScope(o.Rule, r.Rule) })
-		if r.WithSnapshots && !isReplaced && LimitsStream(r.Rule, stream) && fits(r.Rule) {
+		if r.MaxAge > 0 && !isReplaced && LimitsStream(r.Rule, stream) && fits(r.Rule) {
 			return true
 		}
 	}
 	return false
+}
+
+// SnapshotUnderAge returns a snapshot that only the MAXAGE of its events would let expire, or nil. Both the snapshot and
+// the policy are from before a step.
+func (m *Model) SnapshotUnderAge(step uint64) *Record {
+	for _, b := range m.Buckets {
+		for r := range b.Events {
+			source := m.SourceOf(r)
+			if r.Step >= step || len(source) == 0 || r.Trimmed.Happened() {
+				continue
+			}
+			hasOwnPolicy := slices.ContainsFunc(b.Rules, func(rule Rule) bool { return LimitsStream(rule.Rule, r.Stream) })
+			hasChanged := slices.ContainsFunc(b.Rules, func(rule Rule) bool { return rule.By.Step >= step })
+			if !hasOwnPolicy && !hasChanged && b.ExpiresSnapshots(source[0].Stream, func(event.Rule) bool { return true }) {
+				return r
+			}
+		}
+	}
+	return nil
 }
 
 // expireSnapshots takes a part of a record that lets snapshots expire. The last event that each of them may cover must
@@ -126,6 +146,11 @@ func (m *Model) expireSnapshots(bucket int, by *Record, prefix string, f deletio
 	}
 	m.Checked("D11 snapshots")
 	last := records[f.Version-1]
+	if m.Formats != nil {
+		if wasOld, mayBeNew := m.Formats(); wasOld && !mayBeNew {
+			return Violated("D11 snapshots", "entry %d lets %s expire in the old format", by.Index, last)
+		}
+	}
 	if covered := RecordsUpTo(m.SourceOf(last), last.Index); len(covered) > 0 {
 		r := covered[len(covered)-1]
 		isNamed := func(rule event.Rule) bool { return rule.Prefix == prefix }

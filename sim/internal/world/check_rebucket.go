@@ -98,7 +98,6 @@ func recordsIn(log *frameList) (records []deletion.Record) {
 func rulesOf(records []deletion.Record) (rules []event.Rule) {
 	for _, d := range records {
 		if d.Kind.SetsRule() {
-			d.Rule.Snapshots = false // as the model has them
 			rules = append(rules, d.Rule)
 		}
 	}

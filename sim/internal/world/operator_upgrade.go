@@ -2,6 +2,7 @@ package world
 
 import (
 	"slices"
+	"strings"
 
 	"sierradb/commands/resp3"
 	"sierradb/core"
@@ -13,7 +14,7 @@ import (
 
 // Upgrader is the operator of a store that begins in the old format. At the time of the plan, it sends ECLUSTER UPGRADE
 // until that succeeds. It checks that no node gets the newest format before, and that all nodes get it afterwards
-// ("upgrade").
+// ("upgrade"). It adds FORCE only when an error advises that, and checks that no snapshot begins to expire without it.
 //
 // Some mistakes are refused only in the newest format. [Upgrader.MayRefuse] and [Upgrader.MustRefuse] tell a workload
 // what to expect of them.
@@ -24,6 +25,8 @@ type Upgrader struct {
 
 	line           *Line // on which the command waits for its reply
 	isSent         bool
+	sentAt         uint64 // the step in which it was first sent
+	isForced       bool
 	isAcknowledged bool
 	isOver         bool // the operator tries no more
 
@@ -89,11 +92,33 @@ func (u *Upgrader) try() {
 	u.line.Close()
 	line := u.w.Lines.Dial(u.rand)
 	u.line = line
-	u.isSent = u.isSent || line != nil
+	if line != nil && !u.isSent {
+		u.isSent, u.sentAt = true, u.Sched.Steps()
+	}
+	words := []string{"ECLUSTER", "UPGRADE"}
+	if u.isForced {
+		words = append(words, "FORCE")
+	}
 	line.Send(func(reply resp3.Value) {
 		u.isAcknowledged = !reply.IsError()
+		u.isForced = u.isForced || reply.IsError() && (strings.Contains(reply.Text(), "FORCE") ||
+			strings.HasPrefix(reply.Text(), "READERR"))
 		line.Close()
-	}, "ECLUSTER", "UPGRADE")
+		if u.isAcknowledged && !u.isForced {
+			u.checkKeepsSnapshots()
+		}
+	}, words...)
+}
+
+// checkKeepsSnapshots takes an upgrade that has succeeded without FORCE. Corruption may hide streams from a node.
+func (u *Upgrader) checkKeepsSnapshots() {
+	if u.Model.SkipsAfterLoss() || slices.ContainsFunc(u.w.Machines, (*Machine).wasCorrupt) {
+		return
+	}
+	u.Checked("upgrade")
+	if r := u.Model.SnapshotUnderAge(u.sentAt); r != nil {
+		u.w.Violate(model.Violated("upgrade", "ECLUSTER UPGRADE succeeds without FORCE, and will let %s expire", r))
+	}
 }
 
 // checkFormat takes the format of a node that has started, or has raised its store.

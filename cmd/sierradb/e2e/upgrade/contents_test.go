@@ -24,7 +24,7 @@ func readStore(t *testing.T, db *client.Client, sample e2e.StoreContents) (c e2e
 	got := e2e.StoreContents{
 		Streams: e2e.Collect(t, db.Streams(ctx, "")), First: map[string]uint64{},
 		Position: sample.Position, Positions: maps.Clone(sample.Positions), Lost: sample.Lost, Jobs: sample.Jobs,
-		Expiring: expiringPrefixes(t, db), Snapshots: sample.Snapshots, Resumed: sample.Resumed,
+		Snapshots: sample.Snapshots, Resumed: sample.Resumed,
 	}
 	byStream := map[string][]client.Event{}
 	for p := range client.PartitionID(storedPartitions) {
@@ -90,23 +90,6 @@ func readStore(t *testing.T, db *client.Client, sample e2e.StoreContents) (c e2e
 		t.Fatal(err)
 	}
 	return c
-}
-
-// expiringPrefixes returns the prefixes of the policies under which snapshots expire.
-func expiringPrefixes(t *testing.T, db *client.Client) (prefixes []string) {
-	t.Helper()
-	policies, err := db.Do(t.Context(), "EKEEP", "LIST")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, p := range policies.Elems {
-		field, _ := p.Get("expires_snapshots")
-		if expires, _ := field.Bool(); expires {
-			prefix, _ := p.Get("prefix")
-			prefixes = append(prefixes, prefix.Text())
-		}
-	}
-	return prefixes
 }
 
 func hasCommitTimes(c e2e.StoreContents) bool {

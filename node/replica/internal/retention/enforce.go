@@ -41,7 +41,7 @@ func (e *Enforcer) enforce(env *actor.Env, t *task, now *timekeeping.Time) *dele
 	}
 	switch {
 	case more:
-	case t.Snapshots && t.expired:
+	case t.expired && e.log.Format() >= segment.Format8: // the upgrade asks before any snapshot expires
 		t.isAtSnapshots, t.after = true, event.StreamKey{}
 	default:
 		e.endRound(env, t)

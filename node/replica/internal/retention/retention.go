@@ -41,6 +41,7 @@ type Log interface {
 	Applied() uint64
 	End() event.Place
 	DataMax() int
+	Format() segment.StoreFormat
 	Rules() []event.Rule
 	NextVersion(p event.PartitionID, key event.StreamKey) (event.Version, error)
 	StreamPositions(

@@ -10,6 +10,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/fact"
+	"sierradb/core/segment"
 	"sierradb/core/status"
 	"sierradb/node/replica/internal/timekeeping"
 )
@@ -53,6 +54,7 @@ func (b *bucket) SortStreams(int) bool                      { return true }
 func (b *bucket) Applied() uint64                           { return 1 }
 func (b *bucket) End() event.Place                          { return event.Place{} }
 func (b *bucket) Stored() int64                             { return 1 }
+func (b *bucket) Format() segment.StoreFormat               { return segment.Format7 }
 func (b *bucket) DataMax() int                              { return 1 << 20 }
 func (b *bucket) Rules() []event.Rule                       { return []event.Rule{b.rule} }
 func (b *bucket) EndOfRound(at deletion.Mark) deletion.Mark { return at }
