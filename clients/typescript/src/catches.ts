@@ -1,19 +1,19 @@
 /** Finds a stored value that a `catch` of zod has replaced. */
-import type { Catch, Declaration, Fallback, Payload } from './declaration.js';
+import type { Catch, Declaration, Fallback, Payload, Union } from './declaration.js';
 import { differenceOf } from './difference.js';
 import type { Reading } from './unread-fields.js';
 import { copyOf, hasParts } from './values.js';
 
 /** The name of the first such field that may not stay unread. */
 export function caughtField(
-  { catches, fields }: Declaration, { json, data, decode }: Reading, maySkip: (key: string) => boolean,
+  { catches, unions, fields }: Declaration, { json, data, decode }: Reading, maySkip: (key: string) => boolean,
 ): string | undefined {
   if (catches.length === 0 || differenceOf(json, data) === undefined) return undefined;
   const copy = copyOf(json);
   const caught = caughtIn(catches, () => decode(copy));
   if (caught.size === 0) return undefined;
   const withMarks = markedBy(catches, () => decode(copyOf(json)));
-  const invalid = invalidWithout(catches, () => decode(copyOf(json)));
+  const invalid = invalidWithout(catches, unions, () => decode(copyOf(json)));
   const find = (key: string, stored: unknown, kept: unknown, marked: unknown, faults: unknown): string | undefined => {
     if (stored === null) return undefined;
     if (caught.has(stored) || marked === mark || faults === mark) {
@@ -68,10 +68,16 @@ function markedBy(catches: Catch[], read: () => unknown): unknown {
  * The mark in each place at which the schema refuses the JSON if it has no catches. That shows a value which is
  * converted both before and after its catch.
  */
-function invalidWithout(catches: Catch[], read: () => unknown): unknown {
-  const originals = catches.map((one) => [one, one.run] as const);
+function invalidWithout(catches: Catch[], unions: Union[], read: () => unknown): unknown {
+  const originals = [...catches, ...unions].map((one) => [one, one.run] as const);
   try {
-    for (const one of catches) one.run = (payload, context) => runWithout(one, payload, context);
+    for (const [one, run] of originals) {
+      one.run = (payload, context) => {
+        if ('keepsCatches' in context) return run(payload, context);
+        if (isCatch(one)) return runWithout(one, payload, context);
+        return faultOfOption(one, payload, context) ?? run(payload, withCatches());
+      };
+    }
     read();
   } catch (error) {
     const issues = (error as { issues?: Issue[] } | undefined)?.issues;
@@ -86,12 +92,24 @@ function invalidWithout(catches: Catch[], read: () => unknown): unknown {
 type Issue = { path: PropertyKey[]; isOfCatch?: boolean };
 
 /** A check around a catch now gets a value that it would never see, so only the issues of an innermost catch count. */
-function runWithout({ def }: Catch, payload: Payload, context: unknown): Payload {
+function runWithout({ def }: Catch, payload: Payload, context: object): Payload {
   const known = payload.issues.length;
   const result = def.innerType._zod.run(payload, context);
   const added = (result.issues as Issue[]).slice(known);
   if (!added.some((issue) => issue.isOfCatch)) for (const issue of added) issue.isOfCatch = true;
   return result;
+}
+
+const isCatch = (one: Catch | Union): one is Catch => one.def.type === 'catch';
+
+/** zod passes a context on to all parts of a schema, and keeps results in it, so each run needs a new one. */
+const withCatches = () => ({ keepsCatches: true });
+
+/** Only the option that fits with its catches counts. Without them, a union would take another, or nest the issues. */
+function faultOfOption({ def }: Union, { value }: Payload, context: object): Payload | undefined {
+  const option = def.options.find(({ _zod }) => _zod.run({ value, issues: [] }, withCatches()).issues.length === 0);
+  const result = option?._zod.run({ value, issues: [] }, context);
+  return result?.issues.length ? result : undefined;
 }
 
 function withMark(faults: unknown, [name, ...path]: PropertyKey[]): unknown {

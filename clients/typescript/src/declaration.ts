@@ -13,6 +13,8 @@ export type Declaration = {
   isSymmetric: boolean;
   /** Those whose result can't depend on the value that they replace. */
   catches: Catch[];
+  /** Those that try one option after the other. */
+  unions: Union[];
   /** The names of all fields, if the JSON may also have the keys of a map. */
   fields?: Set<string> | undefined;
 };
@@ -21,9 +23,12 @@ export type Declaration = {
 export type Catch = Schema['_zod'] & { def: { catchValue: Fallback; innerType: Schema } };
 export type Fallback = (context?: { input?: unknown }) => unknown;
 
+/** The internals of a union of zod. */
+export type Union = Schema['_zod'] & { def: { options: Schema[] } };
+
 /** What is used of a schema of zod 4. */
-type Schema = { _zod: { def: Definition; innerType?: unknown; run: (payload: Payload, context: unknown) => Payload } };
-export type Payload = { issues: unknown[] };
+type Schema = { _zod: { def: Definition; innerType?: unknown; run: (payload: Payload, context: object) => Payload } };
+export type Payload = { value: unknown; issues: unknown[] };
 type Definition = {
   type: string;
   catchValue?: Fallback;
@@ -47,7 +52,7 @@ const symmetricTypes = [
 ];
 
 export const customCode: Declaration = {
-  isCustom: true, mayVary: true, hasUnion: false, isSymmetric: false, catches: [],
+  isCustom: true, mayVary: true, hasUnion: false, isSymmetric: false, catches: [], unions: [],
 };
 
 const isSchema = (value: unknown): value is Schema => (value as Partial<Schema> | undefined)?._zod?.def !== undefined;
@@ -76,6 +81,7 @@ function examine(codec: Codec<unknown>): Declaration {
     hasUnion: all.some(triesObjects),
     isSymmetric: all.every(({ type }) => symmetricTypes.includes(type)),
     catches: internals.filter((one): one is Catch => one.def.catchValue?.length === 0),
+    unions: internals.filter((one): one is Union => one.def.type === 'union' && one.def.discriminator === undefined),
     fields: hasMap ? new Set(all.flatMap(({ shape }) => Object.keys(shape ?? {}))) : undefined,
   };
 }

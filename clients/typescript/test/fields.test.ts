@@ -217,6 +217,35 @@ test('a catch behind a conversion replaces no stored value, but may fill a gap',
   }
 });
 
+test('a catch between two conversions counts in the option of a union that fits, and in no other', () => {
+  const cents = z.preprocess(Number, z.number().catch(0)).transform((euros) => euros * 100);
+  const line = z.object({ cents });
+  const checked = z.union([z.nan(), z.int()]).refine(Number.isInteger);
+  const asText = z.object({ cents: z.string() });
+  const tree: z.ZodType = z.union([z.string(), z.object({ cents, parts: z.array(z.lazy(() => tree)).optional() })]);
+  const codecs = [
+    z.union([z.string(), line]),
+    z.union([line, asText]),
+    z.union([z.union([line, z.null()]), asText]),
+    z.union([line, asText]).catch({ cents: 0 }),
+    z.xor([z.string(), line]),
+    z.object({ cents: z.union([cents, z.string()]) }),
+    z.object({ cents: z.union([cents]) }),
+    z.object({ cents: z.preprocess(Number, checked.catch(0)).transform(String) }),
+    tree,
+  ] as Codec<unknown>[];
+  for (const codec of codecs) {
+    assert.match(faultOf(codec, { cents: 'secret' }), /field cents that a catch/);
+    assert.equal(faultOf(codec, { cents: 'secret' }, { unread: ['cents'] }), '');
+    assert.equal(faultOf(codec, { cents: '5' }), '');
+  }
+  assert.match(faultOf(tree, { cents: '5', parts: ['a', { cents: 'secret' }] }), /field cents that a catch/);
+  const upper = z.object({ cents: z.string().toUpperCase(), v: z.int() });
+  const versions = z.union([z.object({ cents, v: z.int().max(1) }), upper]);
+  assert.equal(faultOf(versions, { cents: 'free', v: 2 }), '');
+  assert.match(faultOf(versions, { cents: 'free', v: 1 }), /field cents that a catch/);
+});
+
 test('a check of the whole object does not count against the catch of an unread field', () => {
   const user = z.object({ id: z.string(), mail: z.email().catch('') }).refine(({ mail }) => mail !== 'n/a');
   for (const codec of [user, user.catch({ id: '', mail: '' })]) {
