@@ -152,7 +152,7 @@ func compareRules(w *world.World, req *world.Request) *model.Violation {
 	var listed []event.Rule
 	for i := range req.Reply.Elems {
 		e := &req.Reply.Elems[i]
-		if v := world.WantMap(req, e, 7); v != nil {
+		if v := world.WantMap(req, e, 6); v != nil {
 			return v
 		}
 		r := listedRule(e)
