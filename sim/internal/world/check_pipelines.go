@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"sierradb/core/event"
+	"sierradb/sim/internal/model"
 )
 
 // Rule S15 says which writes of its own connection a read sees. The simulator has that rule a second time, so that a
@@ -34,6 +35,18 @@ func (req *Request) SeesUpTo(bucket int) uint64 {
 		}
 	}
 	return step
+}
+
+// isOrderedIn says whether a read is ordered with any writes to a bucket. A read with a position is ordered with those
+// to all buckets, unless it reads only one.
+func (req *Request) isOrderedIn(m *model.Model, bucket int) bool {
+	if p := req.Pulled; p != nil && len(p.Partitions) > 0 {
+		only := m.BucketOf(p.Partitions[0])
+		if !slices.ContainsFunc(p.Partitions, func(id event.PartitionID) bool { return m.BucketOf(id) != only }) {
+			return bucket == only
+		}
+	}
+	return req.concerns(m, bucket)
 }
 
 // isOrderedWith says whether a request and a write to its bucket take effect in the order of their pipeline.
