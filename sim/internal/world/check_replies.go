@@ -95,16 +95,16 @@ func (req *Request) StepRange(m *model.Model) StepRange {
 		iv.entry = req.entryShownBefore(req.Selection.Partition)
 	}
 	for b := range m.Buckets {
-		if req.concerns(m, b) {
+		if req.isOrderedIn(m, b) {
 			iv.From = max(iv.From, req.SeesUpTo(b))
 		}
 	}
 	for _, later := range req.Conn.Waiting {
 		ap := later.Append
-		if ap == nil || later.Bad || ap.Landed == nil || len(ap.Attempts) > 1 || !req.concerns(m, m.BucketOf(ap.Partition)) {
+		if ap == nil || later.Bad || ap.Landed == nil || len(ap.Attempts) > 1 {
 			continue
 		}
-		if req.isOrderedWith(later) {
+		if req.isOrderedIn(m, m.BucketOf(ap.Partition)) && req.isOrderedWith(later) {
 			iv.To = min(iv.To, ap.Step)
 		}
 	}
@@ -214,7 +214,7 @@ func (ck *ReplyChecker) checkCode(o *Order) *model.Violation {
 		if code != "BUSY" { // any command may find too little memory
 			return model.Violated("replies", "%s is answered %s, a code that it does not declare", o, o.Reply.String())
 		}
-	case o.OfScenario:
+	case o.OfScenario, ck.w.Upgrader.explainsRefusal(o):
 	case code == "" || blamesClient && !ck.w.GroupsDropped || ck.mustServeAll():
 		return model.Violated("I15 errors", "%s is answered %s, expected %q", o, Shorten(o.Reply.String()), o.Expect)
 	}

@@ -110,6 +110,21 @@ func (u *Upgrader) try() {
 	}, words...)
 }
 
+// explainsRefusal says whether a command is an upgrade that was refused in a store with a MAXAGE and with snapshots.
+func (u *Upgrader) explainsRefusal(o *Order) bool {
+	if !slices.Equal(o.Words, []string{"ECLUSTER", "UPGRADE"}) || o.Code() != "INVALIDARG" {
+		return false
+	}
+	hasAge, hasSnapshots := false, false
+	for _, b := range u.Model.Buckets {
+		hasAge = hasAge || slices.ContainsFunc(b.Rules, func(rule model.Rule) bool { return rule.MaxAge > 0 })
+		for r := range b.Events {
+			hasSnapshots = hasSnapshots || strings.HasPrefix(r.Stream, "snapshot-")
+		}
+	}
+	return hasAge && hasSnapshots
+}
+
 // checkKeepsSnapshots takes an upgrade that has succeeded without FORCE. Corruption may hide streams from a node.
 func (u *Upgrader) checkKeepsSnapshots() {
 	if u.Model.SkipsAfterLoss() || slices.ContainsFunc(u.w.Machines, (*Machine).wasCorrupt) {
