@@ -40,7 +40,10 @@ func (s *Server) screen(c *conn, db *node.DB) error {
 // deny logs a refusal, and returns the error for the client.
 func (s *Server) deny(c *conn, ip netip.Addr, why string) error {
 	s.warn("connection refused: "+why+" (see network.trusted)", c.raw)
-	return commands.Errorf(commands.Denied, "%s: to trust this client, add the line network.trusted = \"%s\" to the "+
-		"node's settings, or if a file or a variable already has that list, add the address there; see Who may connect in "+
-		"docs/operating/security.md", why, ip)
+	remedy := "add the line network.trusted = \"" + ip.String() + "\" to the node's settings"
+	if s.o.TrustedVariable != "" {
+		remedy = "start the node with the variable " + s.o.TrustedVariable + "=" + ip.String()
+	}
+	return commands.Errorf(commands.Denied, "%s: to trust this client, %s, or if a file or a variable already has that "+
+		"list, add the address there; see Who may connect in docs/operating/security.md", why, remedy)
 }

@@ -51,6 +51,14 @@ func (c *config) logAccess(users *access.Users, log *slog.Logger) {
 	}
 }
 
+// advisedVariable returns the variable for network.trusted while the store can go back to 0.11.0, and otherwise "".
+func (c *config) advisedVariable() string {
+	if awaitsUpgrade(c.Dir) {
+		return trustedVariable
+	}
+	return ""
+}
+
 // logTrustedOnly warns if 0.11.0 may have served other machines from this store, and the operator has yet to list them.
 func (c *config) logTrustedOnly(why string, log *slog.Logger) {
 	text := why + ", so it serves only its own machine and trusted networks"

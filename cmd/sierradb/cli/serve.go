@@ -168,6 +168,7 @@ func serve(c *config, log *slog.Logger, m dependencies) int {
 	s.srv = m.accept(ln, tcp.Options{
 		MaxConnections: s.conns, WriteTimeout: c.Session.OutputTimeout, Logger: log,
 		TLS: k.tlsConfig(), TLSOptional: c.TLS.Optional, Trusted: c.trustedNetworks(), Loops: loops,
+		TrustedVariable: c.advisedVariable(),
 	}, k, metrics)
 	if code, ok := s.join(); !ok {
 		return code

@@ -55,10 +55,9 @@ func startTwoMachines(t *testing.T) (last program) {
 }
 
 // wantOfficeDenied wants that a node answers only the probes of the office.
-func wantOfficeDenied(t *testing.T, s *e2e.Server) {
+func wantOfficeDenied(t *testing.T, s *e2e.Server, remedy string) {
 	t.Helper()
 	address := strings.Replace(s.Addr, serverHost, serverInOffice, 1)
-	const remedy = `network.trusted = "` + officeHost + `"`
 	for _, tool := range [][]string{{"status", "--wait", "1h"}, {"export"}, {"tail", "--all"}} {
 		e2e.WantTool(t, 1, remedy, append(tool, "--address", address)...)
 	}
@@ -114,7 +113,7 @@ func TestUpgrade_WithoutTLS(t *testing.T) {
 		}
 	}
 	replaceAll(thisRelease, "upgraded")
-	wantOfficeDenied(t, c.nodes[0])
+	wantOfficeDenied(t, c.nodes[0], "SIERRA_NETWORK_TRUSTED="+officeHost) // the setting would stop the downgrade
 	replaceAll(last, "downgraded")
 	l.Stop()
 	wantEachOnce(t, l, "the follower", f.await(t, l.Total()))
@@ -174,5 +173,5 @@ func TestImage_ServesItsHost(t *testing.T) {
 		"--client-address", "0.0.0.0:9090")
 	s.AwaitPing(t)
 	e2e.Dial(t, s.Addr).Must(t, "EAPPEND", "user-123", "UserRegistered")
-	wantOfficeDenied(t, s)
+	wantOfficeDenied(t, s, `network.trusted = "`+officeHost+`"`)
 }
