@@ -96,6 +96,46 @@ func TestErase_SparesOtherStreamsWithTheIDsOfSnapshots(t *testing.T) {
 	c.wantNames("snapshot-camera-{7}", []string{"Photographed", "Photographed", "Forgotten"})
 }
 
+func TestErase_KnowsASnapshotByItsOwnRevision(t *testing.T) {
+	for metadata, want := range map[string][]string{
+		`{"revision":"1"}`:            nil,
+		`{ "revision" : "1" }`:        nil,
+		`{"firmware":{"revision":7}}`: {"Saved"},
+		`the field "revision":`:       {"Saved"},
+	} {
+		c := openFiltered(t, 1)
+		c.add("camera Mounted")
+		c.want("", "EAPPEND snapshot-{camera} Saved PAYLOAD data METADATA", metadata)
+		c.want("", "ETRIM camera MAXLEN 0 ERASE")
+		c.wantNames("snapshot-{camera}", want)
+	}
+}
+
+func TestErase_KeepsTheOnlyCopyOfAnotherStreamsState(t *testing.T) {
+	for erased, other := range map[string]string{"a": "{a}", "{a}": "a"} {
+		c := openFiltered(t, 1)
+		storeSnapshots := func() {
+			for _, stream := range []string{other, erased} {
+				c.add(stream + " Changed")
+				c.want("", "EAPPEND snapshot-{a} Snapshot PAYLOAD state METADATA", `{"stream":"`+stream+`","revision":"1"}`)
+			}
+		}
+		storeSnapshots()
+		c.want("", "ETRIM "+erased+" MAXLEN 0 ERASE") // the other stream still has all events
+		c.wantNames("snapshot-{a}", nil)
+
+		storeSnapshots()
+		c.want("", "ETRIM "+other+" MAXLEN 1")
+		c.want("INVALIDARG", "ETRIM "+erased+" MAXLEN 0 ERASE")
+		c.wantNames(erased, []string{"Changed"})
+		c.wantNames("snapshot-{a}", []string{"Snapshot", "Snapshot"})
+
+		c.want("", "ETRIM snapshot-{a} MAXLEN 0 ERASE")
+		c.want("", "ETRIM "+erased+" MAXLEN 0 ERASE")
+		c.wantNames(erased, nil)
+	}
+}
+
 func TestErase_TakesNoEventWithDataForANotice(t *testing.T) {
 	c := openFiltered(t, 1)
 	c.add("camera Mounted")

@@ -1,7 +1,7 @@
 package deletion
 
 import (
-	"bytes"
+	"encoding/json"
 	"slices"
 	"strconv"
 	"strings"
@@ -58,10 +58,25 @@ func IsForeign(stream, name string, metadata, payload []byte) bool {
 		return false
 	}
 	if strings.HasPrefix(stream, route.SnapshotPrefix) {
-		return name != "Snapshot" && !bytes.Contains(metadata, []byte(`"revision":`))
+		return name != "Snapshot" && fieldOf(metadata, "revision") == nil
 	}
 	_, err := strconv.ParseUint(string(metadata), 10, 64)
 	return err != nil
+}
+
+// IsSnapshotOf says whether the metadata of one of the clients' snapshots names a stream.
+func IsSnapshotOf(metadata []byte, stream string) bool {
+	var named string
+	return json.Unmarshal(fieldOf(metadata, "stream"), &named) == nil && named == stream
+}
+
+// fieldOf returns a field of an object in JSON, or nil if the metadata is no object with that field.
+func fieldOf(metadata []byte, name string) json.RawMessage {
+	var fields map[string]json.RawMessage
+	if json.Unmarshal(metadata, &fields) != nil {
+		return nil
+	}
+	return fields[name]
 }
 
 // cutApplication cuts the key, with its braces, from the beginning of an id. Without one, both parts are empty.

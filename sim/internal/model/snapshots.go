@@ -22,7 +22,7 @@ func SnapshotsOf(stream event.StreamKey) event.StreamKey {
 }
 
 // SnapshotMetadata at the end of an event's metadata makes the event a snapshot, whatever its name is.
-const SnapshotMetadata = `{"revision":"1"}`
+const SnapshotMetadata = `"revision":"1"}`
 
 // MaySpare says whether a stream of snapshots has an event that is no snapshot, so that the server may leave it alone.
 func (m *Model) MaySpare(snapshots event.StreamKey) bool {

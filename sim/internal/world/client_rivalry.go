@@ -1,6 +1,8 @@
 package world
 
 import (
+	"encoding/base64"
+	"encoding/binary"
 	"strconv"
 	"strings"
 
@@ -130,7 +132,8 @@ func (g *Gen) AppendTo(stream string, expected event.Expected) *Request {
 	ev := event.NewEvent{Stream: stream, Expected: expected}
 	if strings.HasPrefix(stream, "snapshot-") {
 		// The search for deleted bytes needs a unique beginning.
-		ev.Metadata = []byte(strconv.FormatUint(g.Uint64()|1<<63, 36) + model.SnapshotMetadata)
+		unique := base64.RawURLEncoding.EncodeToString(binary.LittleEndian.AppendUint64(nil, g.Uint64()))
+		ev.Metadata = []byte(`{"` + unique + `":0,` + model.SnapshotMetadata)
 	}
 	ap := g.World.Model.Register(&model.Append{Key: model.HomeOf(stream), Events: []event.NewEvent{ev}})
 	ap.Events[0].Name = plan.EventName(ap.N, 0)
