@@ -19,7 +19,8 @@
 // Once a second, the tables append the progress of the groups that have changed to the bucket's own partition
 // (saving.go, batches.go). These appends have an expected version. So if two coordinators both believe that their nodes
 // lead, only one can store progress, and the other closes its tables. A new leader knows no leases: it hands out all
-// events again that are open in the last progress.
+// events again that are open in the last progress. Before a planned change of leader, the progress is stored at once
+// (handover.go).
 //
 // # Tasks
 //
@@ -116,6 +117,7 @@ type Coordinator struct {
 
 	isStopping   bool       // the node is about to stop, so progress is saved at once
 	saveRequests []*Request // these wait until all progress is saved
+	handOver     handOver
 
 	memoryUse                // of all tables; each Flush counts it anew
 	inactiveMemory memoryUse // of the inactive tables
@@ -169,6 +171,8 @@ func (c *Coordinator) Step(env *actor.Env, ev *actor.Event) {
 		c.enqueue(env, ev.From, &Request{GroupAsk: wire.GroupAsk{Op: wire.OpLeave, Orderly: ev.Token == Orderly}})
 	case SaveRequest:
 		c.prepareStop(env, ev.From, ev.Body.(*Request))
+	case replica.SaveProgress:
+		c.prepareHandOver(ev.Token)
 	case CatalogRequest:
 		from, req := ev.From, ev.Body.(*Catalog)
 		deadline := env.Now + c.opts.Timeout
@@ -203,6 +207,7 @@ func (c *Coordinator) Flush(env *actor.Env) {
 	c.opts.Part.Set(c.EventMemory())
 	c.sendMessages(env)
 	c.answerSaveRequests(env)
+	c.answerHandOver(env)
 	c.setTimer(env)
 }
 
@@ -303,7 +308,7 @@ func (c *Coordinator) tick(env *actor.Env) {
 func (c *Coordinator) survey(env *actor.Env) {
 	if !c.isSurveying {
 		c.isSurveying = true
-		c.sendSurvey(env, &replica.Survey{Owner: c})
+		c.sendSurvey(env, &replica.Survey{Owner: c, ForGroups: true})
 	}
 }
 
@@ -315,6 +320,7 @@ func (c *Coordinator) takeSurvey(env *actor.Env, s *replica.Survey) {
 	c.knowsLead = c.hasTimer || c.isBusy() // without a timer, no tick would notice that lead is old
 	c.time = s.Time
 	c.deletions = s.Deletions
+	c.noteHandOver(s.IsHandingOver)
 	if s.Time.Doubt == status.ClockTrusted {
 		c.lastTrusted = s.Time
 	}

@@ -64,6 +64,8 @@ type gateway struct {
 	refusedID  uuid.UUID
 	editTime   func(*replica.Time) // changes the time in each survey, which then also has the numbers of log
 	log        *bucket.Bucket
+
+	isHandingOver bool // by plan
 }
 
 func (g *gateway) Step(env *actor.Env, ev *actor.Event) {
@@ -89,6 +91,7 @@ func (g *gateway) Step(env *actor.Env, ev *actor.Event) {
 		s.Deletions = g.Replica.Deletions()
 		g.SurveyProgress(s)
 		s.BatchIsGivenUp = g.givenUp
+		s.IsHandingOver = g.isHandingOver
 		env.Tell(ev.From, actor.Event{Kind: replica.SurveyReply, Body: s})
 	} else {
 		g.Replica.Step(env, ev)

@@ -125,6 +125,9 @@ func (c *Coordinator) prepareStop(env *actor.Env, from actor.ID, req *Request) {
 	})
 }
 
+// isLeaving reports whether a stop or a hand-over waits for the progress.
+func (c *Coordinator) isLeaving() bool { return c.isStopping || c.handOver.saveToken != 0 }
+
 // answerSaveRequests lets the node stop once no table has anything to save.
 func (c *Coordinator) answerSaveRequests(env *actor.Env) {
 	if len(c.saveRequests) == 0 || slices.ContainsFunc(c.tables, (*table).isUnsaved) {
@@ -158,7 +161,7 @@ func (t *table) prepareProgress(env *actor.Env) {
 	}
 	isDue := t.isProgressDue(env)
 	// A progress waits for the reasons of its parked events, but not for ever if new reasons keep coming.
-	hasWaitedEnough := t.waitedForReasons && (env.Now-t.savedAt >= saveEvery || t.isStopping)
+	hasWaitedEnough := t.waitedForReasons && (env.Now-t.savedAt >= saveEvery || t.isLeaving())
 	if len(t.group.Reasons()) > 0 && !(isDue && hasWaitedEnough) {
 		t.waitedForReasons = true
 		if env.Now >= t.reasonsPausedUntil {
@@ -183,7 +186,7 @@ func (t *table) isProgressDue(env *actor.Env) bool {
 		return true
 	}
 	changed, _, parked := t.group.Unsaved()
-	savesAtOnce := t.isStopping || !t.hasStoredProgress
+	savesAtOnce := t.isLeaving() || !t.hasStoredProgress
 	if changed && (savesAtOnce || env.Hooks.Buggify("dealer/save-at-once")) {
 		return true
 	}

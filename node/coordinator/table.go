@@ -90,17 +90,21 @@ func (t *table) work(env *actor.Env) {
 	if t.opts.Format != nil && t.opts.Format() >= event.Format8 {
 		t.group.KeepHistory()
 	}
-	t.group.Expire(env.Now)
+	if !t.handOver.isPending { // otherwise the queue may have the acknowledgement that a lease waits for
+		t.group.Expire(env.Now)
+	}
 	t.read(env)
 	t.isServing = t.isServing || t.hasReadAhead() || env.Now-t.loadedAt >= readWaitMax
 	if !t.isServing || t.moveStep != notMoving {
 		return
 	}
-	for _, req := range t.queue {
-		t.carryOut(env, req)
+	if !t.handOver.isPending {
+		for _, req := range t.queue {
+			t.carryOut(env, req)
+		}
+		clear(t.queue)
+		t.queue = t.queue[:0]
 	}
-	clear(t.queue)
-	t.queue = t.queue[:0]
 	t.read(env)
 	t.awaitingEvents = slices.DeleteFunc(t.awaitingEvents, func(req *Request) bool { return t.answerIfRead(env, req) })
 	t.wakeWatches(env)

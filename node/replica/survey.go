@@ -33,6 +33,10 @@ type Survey struct {
 	Unapplied logpoint.Point
 	// AcceptLoss ends the wait of a replica whose State is Waiting.
 	AcceptLoss bool
+	// ForGroups says that the asker serves the bucket's groups if this node leads. IsHandingOver tells that asker to
+	// hold back their requests, because a planned hand-over is pending.
+	ForGroups     bool
+	IsHandingOver bool
 
 	Sources []event.Source // of the bucket
 	Next    []uint64       // by source: the number of its next event, as far as the replica knows without asking others

@@ -5,7 +5,8 @@
 //
 //   - A follower suspects a leader that has been silent for a few ticks (silence.go).
 //   - A replica that has lost its leader campaigns at once (campaign.go).
-//   - A leader hands over to a voter that would serve better (succession.go).
+//   - A leader hands over to a voter that would serve better (succession.go), if possible after the progress of
+//     consumer groups is stored (saving.go).
 //   - A follower takes over from a leader that sends heartbeats but does not serve (takeover.go).
 //
 // The package does no I/O and does not know Raft. The replica tells its policy what has happened, answers questions
@@ -121,6 +122,7 @@ const (
 	TakeOver            // stand for election as if the leader had handed over, so that voters who hear it vote, too
 	Suspect             // treat the leader as lost, because it is silent
 	DropLeader          // follow the leader no more, but begin no campaign
+	SaveProgress        // have the progress of groups stored, and then call [Policy.EndSave]
 )
 
 // Policy is what one replica knows about the leadership of its bucket beyond Raft.
@@ -134,6 +136,7 @@ type Policy struct {
 	silence    silence
 	campaign   campaign
 	succession succession
+	saving     saving
 	takeover   takeover
 	history    history
 }
@@ -159,6 +162,7 @@ func (p *Policy) NoteLeader(now actor.Instant, leader uint64, isSelf bool) (isNe
 	if isSelf {
 		p.ledIn = st.Term
 		p.succession.beginTerm()
+		p.saving = saving{}
 	}
 	h := &p.history
 	formerNode, isFormerKnown := p.facts.NodeOf(h.leader)
@@ -182,6 +186,9 @@ func (p *Policy) NoteLeader(now actor.Instant, leader uint64, isSelf bool) (isNe
 func (p *Policy) TickLeading(hooks actor.Hooks, isShort bool) Decision {
 	p.leaderless = 0
 	leading := p.succession.tick(isShort)
+	if until := p.saving.until; until != 0 && p.facts.Ticks() >= until {
+		return p.EndSave(hooks, p.SaveToken())
+	}
 	if leading%MoveTicks == 0 || leading%UrgentMoveTicks == 0 && p.wantsSuccessor() {
 		return p.LookForSuccessor(hooks)
 	}

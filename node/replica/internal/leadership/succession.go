@@ -96,6 +96,11 @@ func (p *Policy) wantsSuccessor() bool {
 
 // LookForSuccessor decides whether this replica hands over its leadership now.
 func (p *Policy) LookForSuccessor(hooks actor.Hooks) Decision {
+	return p.lookForSuccessor(hooks, false)
+}
+
+// lookForSuccessor is LookForSuccessor. hasWaited says that the wait for the progress of groups has just ended.
+func (p *Policy) lookForSuccessor(hooks actor.Hooks, hasWaited bool) Decision {
 	st := p.facts.Status()
 	if !st.IsLeader || st.IsAlone {
 		return Decision{}
@@ -120,7 +125,11 @@ func (p *Policy) LookForSuccessor(hooks actor.Hooks) Decision {
 		return p.askForRelief()
 	case best == 0 || !p.hearsMajority():
 		return Decision{}
+	case !hasWaited && p.needsSave():
+		return p.beginSave()
 	}
+	p.saving.until = 0
+	p.saving.isPlanned = p.mayPlan()
 	p.history.handOver = p.handOverReason()
 	if !isUnfit {
 		p.noteOffer(best)
