@@ -55,6 +55,14 @@ func (l Leader) Log() archive.Log { return l.r.log }
 // Term returns the present term.
 func (l Leader) Term() uint64 { return l.r.term }
 
+// BeginShipping notes that the bucket gets a new shipper, and says whether that is certainly its first one. Only term 1
+// has no earlier leader. In a later term, even a log without events proves nothing, because it may have lost them.
+func (l Leader) BeginShipping() (isFirst bool) {
+	isFirst = l.r.neverShipped && l.r.term == 1
+	l.r.neverShipped = false
+	return isFirst
+}
+
 // Time returns the time of the bucket.
 func (l Leader) Time(env *actor.Env) Time { return l.r.Time(env) }
 

@@ -57,3 +57,34 @@ func TestCut_EndsWhereTheLogEndedAtItsTick(t *testing.T) {
 		b.must(log.Close())
 	}
 }
+
+func TestBeginShipping_IsFirstOnlyOnceInANewLog(t *testing.T) {
+	b := &clockBench{bench: bench{t: t}, fs: vfs.NewMem(vfs.MemOptions{})}
+	b.must(b.fs.MkdirAll("b"))
+	log, err := bucket.Open(b.fs, "b", bucket.Options{Partitions: 4, SegmentSize: 1 << 20, Format: segment.Format6})
+	b.must(err)
+	defer func() { b.must(log.Close()) }()
+	options := Options{Buckets: 1, Partitions: 4, QueueBytes: 1 << 20, Timeout: actor.Second, Archived: true}
+	b.r, err = New(log, options)
+	b.must(err)
+	b.env = &actor.Env{Self: ID(0), Rand: actor.NewRand(1), Hooks: actor.NoHooks{}, Wall: today, Clock: ticks.New(today)}
+	b.turn(actor.Event{Kind: actor.Start})
+	b.syncAll()
+
+	successor := *b.r
+	successor.term++
+	if (Leader{&successor}).BeginShipping() {
+		t.Error("the leader of a later term claims the first shipper")
+	}
+	if !(Leader{b.r}).BeginShipping() {
+		t.Error("the first leader denies the first shipper")
+	}
+	if (Leader{b.r}).BeginShipping() {
+		t.Error("the second shipper of a term counts as the first")
+	}
+	restarted, err := New(log, options) // with a failed disk, it would ship in its old term
+	b.must(err)
+	if (Leader{restarted}).BeginShipping() {
+		t.Error("a restarted replica claims the first shipper")
+	}
+}

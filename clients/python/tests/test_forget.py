@@ -49,13 +49,15 @@ def test_backup(server, tmp_path):
     (tmp_path / "archive").mkdir()
     archived = Server(tmp_path / "archived", "--set", f"backup.to={tmp_path / 'archive'}")
     try:
+        sierradb.SierraDB(archived.url).append("a", "E")
+        archived.kill()
+        archived = Server(archived.dir, *archived.settings)
         db = sierradb.SierraDB(archived.url)
-        db.append("a", "E")
         position = db.trim("a", keep=0).position
         end = time.monotonic() + 30
         while not (deletion := db.deleted(position, backup=True)).done:
             assert time.monotonic() < end
-        # The proof takes two minutes after a start.
+        # The proof takes two minutes after a restart.
         assert deletion.backup_done is False
         assert deletion.backup_reason
         assert not deletion

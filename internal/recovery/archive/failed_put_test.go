@@ -53,6 +53,11 @@ func (s *lateStore) hasLeftover() bool {
 // Whichever Put fails, of a new piece or of one that replaces others, the shipper proves no deletion until it has found
 // and removed what that Put has left (contract D15). It does so without waiting for the periodic listing.
 func TestShipper_ProvesNothingAfterAFailedPut(t *testing.T) {
+	t.Run("first", func(t *testing.T) { failEachPut(t, true) })
+	t.Run("later", func(t *testing.T) { failEachPut(t, false) })
+}
+
+func failEachPut(t *testing.T, isFirst bool) {
 	logs, id := growingLog(t, 5)
 	o := &archive.Options{
 		Salt: id.Salt, Buckets: 1, Partitions: id.Partitions, Interval: actor.Second, PutMax: 4 * actor.Second,
@@ -61,6 +66,9 @@ func TestShipper_ProvesNothingAfterAFailedPut(t *testing.T) {
 	for failing := 1; ; failing++ {
 		store := &lateStore{limit: o.PutLimit(), failing: failing}
 		s := archive.NewShipper(o, 0, "", 0)
+		if isFirst {
+			s.NoteFirst()
+		}
 		var jobs archive.Jobs
 		for _, log := range logs {
 			var p archive.Progress
@@ -86,6 +94,22 @@ func TestShipper_ProvesNothingAfterAFailedPut(t *testing.T) {
 			}
 			return
 		}
+	}
+}
+
+// The first shipper of a bucket does not wait for late uploads, unless it finds pieces that disprove that it is first.
+func TestShipper_FirstOneProvesAtOnce(t *testing.T) {
+	r := newRig(t, 1)
+	r.shipper.NoteFirst()
+	r.pass(r.o.PutLimit())
+	if p := r.progress.Proof; p.Why == status.ArchiveUnsettled || p.Clean == 0 {
+		t.Errorf("in an empty archive, the proof is %+v", p)
+	}
+	r.changeLeader()
+	r.shipper.NoteFirst()
+	r.pass(r.o.PutLimit())
+	if p := r.progress.Proof; p.Why != status.ArchiveUnsettled || p.Clean != 0 {
+		t.Errorf("beside the pieces of another shipper, the proof is %+v", p)
 	}
 }
 

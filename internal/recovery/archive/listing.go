@@ -38,6 +38,9 @@ func (s *Shipper) listJob(v *Visit, a *attempts) *Job {
 			if err != nil {
 				return
 			}
+			if !s.isListed && len(l.heads)+len(l.unfinished) > 0 { // a copy of the store has been shipping
+				s.knowsAllPuts = false
+			}
 			for _, p := range l.gone {
 				s.pieces.remove(p)
 			}

@@ -270,7 +270,7 @@ func (s *Shipper) proveCurrent(v *Visit, in scope) (clean uint64, why status.Arc
 	switch {
 	case !v.Log.IsWhole():
 		return 0, status.ArchiveLogCorrupt
-	case !s.isSettled() || len(s.unfinished) > 0 || next > 0:
+	case !s.knowsAllObjects() || len(s.unfinished) > 0 || next > 0:
 		return 0, status.ArchiveUnsettled
 	case owing >= s.savedMark:
 		return clean, status.ArchiveBehind

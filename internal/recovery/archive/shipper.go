@@ -73,6 +73,8 @@ type Shipper struct {
 	bucket event.BucketID
 	dir    string
 	since  actor.Instant // of its first visit
+	// knowsAllPuts says that the bucket has had no other shipper, and that no Put of this one has failed.
+	knowsAllPuts bool
 
 	pieces       pieces
 	unfinished   []string // objects that an interrupted Put has left
@@ -127,6 +129,10 @@ func NewShipper(o *Options, b event.BucketID, dir string, now actor.Instant) *Sh
 		hasShippedTombstones: true, // an earlier leader may have
 	}
 }
+
+// NoteFirst says that the bucket has never had another shipper, so that a proof need not wait for late uploads. It has
+// to be called before the first visit.
+func (s *Shipper) NoteFirst() { s.knowsAllPuts = true }
 
 // Visit takes the finished jobs back, fills in what p says about the pieces, and returns the next jobs.
 func (s *Shipper) Visit(v *Visit, p *Progress) (next Jobs) {
@@ -281,8 +287,11 @@ func (s *Shipper) needsListing(v *Visit) bool {
 // log has lost since.
 func (s *Shipper) mayAppear() bool { return s.listedAt < s.since+s.o.PutLimit() }
 
-// isSettled says whether no object can exist or appear that the shipper does not know.
+// isSettled says whether the last listing began after all late uploads.
 func (s *Shipper) isSettled() bool { return s.isListed && s.listedAt >= s.settledAt }
+
+// knowsAllObjects says whether no object can exist or appear that the shipper does not know.
+func (s *Shipper) knowsAllObjects() bool { return s.isSettled() || s.isListed && s.knowsAllPuts }
 
 // note takes the outcome of a try. Shipping is tried again at least once in an interval.
 func (s *Shipper) note(a *attempts, now actor.Instant, err error) {
@@ -300,6 +309,7 @@ func (s *Shipper) notePut(p Piece, now actor.Instant, err error) {
 		s.clearFlaw(p)
 	} else {
 		s.settledAt = now + s.o.settleTime()
+		s.knowsAllPuts = false
 	}
 }
 

@@ -11,13 +11,16 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 class BackupDeletionTest {
-    /** The proof for the archive takes two minutes after a start. */
+    /** The proof for the archive takes two minutes after a restart. */
     @Test
     void theNodesAreDoneBeforeTheArchive(@TempDir Path dir) throws Exception {
         Path archive = Files.createDirectory(dir.resolve("archive"));
         try (Servers server = new Servers(dir, "--set", "backup.to=" + archive);
                 SierraDB db = SierraDB.connect(server.addresses(), Options.defaults().patience(Servers.LONG))) {
             db.append(NewEvent.of("a", "Made"));
+            server.kill(0);
+            server.start(0);
+            db.waitForCluster(Servers.LONG);
             Position position = db.delete("a").position();
             Servers.waitFor(() -> db.deletedFromBackup(position, true).nodes().done());
             BackupDeletion deletion = db.deletedFromBackup(position, false);
