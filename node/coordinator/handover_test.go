@@ -69,3 +69,18 @@ func TestHandOver_GivenUp(t *testing.T) {
 	}
 	r.deal()
 }
+
+func TestHandOver_GivenUpTakesHeldAsksBeforeLeasesEnd(t *testing.T) {
+	r := newRig(t)
+	dealt := r.deal(0, 1, 2)
+	r.pass(r.group.Timeout - tickEvery)
+	r.gateway.isHandingOver = true
+	r.run(actor.Tell{To: ID(0), Ev: actor.Event{Kind: replica.SaveProgress, Token: 7}})
+	held := r.ask(about(wire.OpExtend, dealt[0]))
+	r.pass(3 * tickEvery)
+	r.gateway.isHandingOver = false
+	r.pass(tickEvery)
+	if !held.answered || len(held.Answer.Dealt) != 1 {
+		t.Fatalf("the answer is %+v, if any", held.Answer)
+	}
+}

@@ -24,6 +24,7 @@ type table struct {
 	isServing      bool // the group is loaded and has read ahead, so the table carries out asks
 	closed         bool // answers of the gateway are no longer of use
 	moveStep       moveStep
+	holdsAsks      bool // the queue has waited for a hand-over, and is not carried out yet
 
 	// An ask without an answer is in one of these lists, or in one of the two lists of saving.
 	queue           []*Request // not carried out yet, in order
@@ -90,7 +91,8 @@ func (t *table) work(env *actor.Env) {
 	if t.opts.Format != nil && t.opts.Format() >= event.Format8 {
 		t.group.KeepHistory()
 	}
-	if !t.handOver.isPending { // otherwise the queue may have the acknowledgement that a lease waits for
+	t.holdsAsks = t.holdsAsks || t.handOver.isPending
+	if !t.holdsAsks { // otherwise the queue may have the acknowledgement that a lease waits for
 		t.group.Expire(env.Now)
 	}
 	t.read(env)
@@ -104,6 +106,10 @@ func (t *table) work(env *actor.Env) {
 		}
 		clear(t.queue)
 		t.queue = t.queue[:0]
+		if t.holdsAsks {
+			t.holdsAsks = false
+			t.group.Expire(env.Now)
+		}
 	}
 	t.read(env)
 	t.awaitingEvents = slices.DeleteFunc(t.awaitingEvents, func(req *Request) bool { return t.answerIfRead(env, req) })
