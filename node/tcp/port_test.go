@@ -141,7 +141,7 @@ func TestPort_Screen(t *testing.T) {
 	const noUsers = "DENIED this node has no users"
 	f(Options{}, "", noUsers, "")
 	f(Options{}, "", `network.trusted = "`+other+`"`, "")
-	f(Options{TrustedVariable: "TRUSTED"}, "", "TRUSTED="+other, "")
+	f(Options{TrustedVariable: func() string { return "TRUSTED" }}, "", "TRUSTED="+other, "")
 	f(Options{}, "", "a variable already has that list", "") // it would override the line
 	f(Options{TLS: server}, "", noUsers, noUsers)
 	f(Options{TLS: server, TLSOptional: true}, "", noUsers, noUsers)

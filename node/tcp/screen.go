@@ -41,8 +41,8 @@ func (s *Server) screen(c *conn, db *node.DB) error {
 func (s *Server) deny(c *conn, ip netip.Addr, why string) error {
 	s.warn("connection refused: "+why+" (see network.trusted)", c.raw)
 	remedy := "add the line network.trusted = \"" + ip.String() + "\" to the node's settings"
-	if s.o.TrustedVariable != "" {
-		remedy = "start the node with the variable " + s.o.TrustedVariable + "=" + ip.String()
+	if variable := s.o.TrustedVariable; variable != nil && variable() != "" {
+		remedy = "start the node with the variable " + variable() + "=" + ip.String()
 	}
 	return commands.Errorf(commands.Denied, "%s: to trust this client, %s, or if a file or a variable already has that "+
 		"list, add the address there; see Who may connect in docs/operating/security.md", why, remedy)

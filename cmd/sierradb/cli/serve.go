@@ -10,6 +10,7 @@ import (
 	"os/signal"
 	"runtime"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -168,7 +169,7 @@ func serve(c *config, log *slog.Logger, m dependencies) int {
 	s.srv = m.accept(ln, tcp.Options{
 		MaxConnections: s.conns, WriteTimeout: c.Session.OutputTimeout, Logger: log,
 		TLS: k.tlsConfig(), TLSOptional: c.TLS.Optional, Trusted: c.trustedNetworks(), Loops: loops,
-		TrustedVariable: c.advisedVariable(),
+		TrustedVariable: sync.OnceValue(c.advisedVariable),
 	}, k, metrics)
 	if code, ok := s.join(); !ok {
 		return code
