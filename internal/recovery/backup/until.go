@@ -58,6 +58,8 @@ func (p *Plan) planUntil(logs []*revision, u *Until) error {
 		err := r.review(p.Revised, func(ev *event.Event, _ event.Place, _ uint64, _ int64) {
 			if !r.isOfClient(ev) {
 				groups[i].take(ev)
+			} else if c.lastUpgrade > c.end.index && p.Identity.Format >= segment.Format8 {
+				c.noteExpiringSnapshot(ev)
 			}
 		})
 		if err != nil {
@@ -86,8 +88,9 @@ type cutter struct {
 	isLate  bool                                 // an entry behind the end so far came after the moment
 	isOver  bool                                 // the end is final
 
-	cutsSplit bool   // the log ends before the marker of a split
-	lastFinal uint64 // the entry of the source's last erasure or purge record
+	cutsSplit   bool   // the log ends before the marker of a split
+	lastUpgrade uint64 // the entry of the source's last upgrade record
+	lastFinal   uint64 // the entry of the source's last erasure or purge record
 }
 
 func (c *cutter) cut() error {
@@ -134,6 +137,20 @@ func (c *cutter) cut() error {
 	}
 	c.report.dropIdleTrims(c.source.bucket, stay)
 	return nil
+}
+
+// noteExpiringSnapshot takes an event of a log that ends before an upgrade, although the new store has the format of
+// that upgrade. Nobody may have agreed that a policy of that time deletes snapshots (decision 0360).
+func (c *cutter) noteExpiringSnapshot(ev *event.Event) {
+	sources := deletion.SourcesOf(ev.Stream)
+	if len(sources) == 0 || c.report.ExpiresSnapshots != nil {
+		return
+	}
+	for _, rule := range c.kept.Rules() {
+		if rule.MaxAge > 0 && slices.ContainsFunc(sources, rule.AppliesTo) && !rule.AppliesTo(ev.Stream) {
+			c.report.ExpiresSnapshots = &rule
+		}
+	}
 }
 
 // isFinal says whether a record is a trim or an expiry that no restore undoes.
@@ -248,6 +265,9 @@ func (c *cutter) take(at event.Place, f *segment.Frame, body *segment.Body) erro
 			r := Reviewed{Record: record, Bucket: c.source.bucket, Time: time}
 			if c.source.isPurged(&record, at) {
 				r.Verdict = SparedPurged
+			}
+			if record.Kind == deletion.Upgrade {
+				c.lastUpgrade = f.Entry.Index
 			}
 			c.takeRecord(r)
 		} else {

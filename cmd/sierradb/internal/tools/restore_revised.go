@@ -253,6 +253,16 @@ func (c *restoreCall) warnOfRevision(p *backup.Plan) {
 	}
 }
 
+// lossesOfUpgrade names a policy that the restore takes from before ECLUSTER UPGRADE into a store of format 8.
+func lossesOfUpgrade(p *backup.Plan) []string {
+	if p.Revised == nil || p.Revised.ExpiresSnapshots == nil {
+		return nil
+	}
+	return []string{fmt.Sprintf("the moment is before ECLUSTER UPGRADE, but the new store has format 8, in which the "+
+		"policy %s also deletes snapshots: if one is the only copy of a state, start the server with "+
+		"--set keep.paused=true, and replace that MAXAGE", p.Revised.ExpiresSnapshots.Words())}
+}
+
 // lossesOfMoment names the backups that may end before the time of --until, while others go on.
 func (c *restoreCall) lossesOfMoment(p *backup.Plan) (losses []string) {
 	if c.until == nil || c.until.Before != nil {

@@ -1,6 +1,7 @@
 package tools
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -10,8 +11,10 @@ import (
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/core"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/segment"
 	"sierradb/internal/recovery/backup"
 	"sierradb/internal/testkit/slowtest"
 	"sierradb/node"
@@ -215,6 +218,35 @@ func TestRestore_UntilDropsGroupWithoutProgress(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRestore_BeforeTheUpgradeAsksWhetherSnapshotsMayExpire(t *testing.T) {
+	t.Chdir(t.TempDir())
+	withServer(t, "data", 1, func(string, *node.DB, *client.Client) {})
+	fs, err := openDir("data")
+	if err != nil {
+		t.Fatal(err)
+	}
+	id, _, err := core.ReadIdentity(fs)
+	id.Format = segment.Format7
+	if err := errors.Join(err, core.WriteIdentity(fs, id)); err != nil {
+		t.Fatal(err)
+	}
+	var withoutSnapshot, before, after string
+	withServer(t, "data", 1, func(_ string, _ *node.DB, c *client.Client) {
+		ask(t, c, "EKEEP", "PREFIX", "order-", "MAXAGE", "60000000")
+		ask(t, c, "EAPPEND", "order-1", "Placed")
+		withoutSnapshot = eventID(t, ask(t, c, "EAPPEND", "order-1", "Paid"))
+		ask(t, c, "EAPPEND", "snapshot-{order-1}", "Snapshot")
+		before = eventID(t, ask(t, c, "EAPPEND", "order-1", "Packed"))
+		ask(t, c, "ECLUSTER", "UPGRADE", "FORCE")
+		ask(t, c, "EAPPEND", "order-1", "Sent")
+		after = eventID(t, ask(t, c, "EAPPEND", "order-1", "Returned"))
+	})
+	wantRun(t, "restore --before "+before+" data refused", cmdline.ExitError, `"order-" MAXAGE 60000000 also deletes`)
+	succeeds(t, "restore --before "+before+" --accept-loss data accepted")
+	succeeds(t, "restore --before "+withoutSnapshot+" data earlier")
+	succeeds(t, "restore --before "+after+" data later")
 }
 
 func TestRestore_PolicyOfAllBucketsIsOneLine(t *testing.T) {
