@@ -58,9 +58,9 @@ var ECluster = Module{
 			"UPGRADE to format 8 changes consumer groups: an event that is parked afterwards will [hold back its " +
 				"stream](../guides/consumer-groups.md#parked-events), even in an existing group. The reply names these " +
 				"groups after its OK, and so does the node's log.",
-			"From format 8 on, each MAXAGE also deletes the [snapshots](../guides/aggregates.md#snapshots) of expired " +
-				"events. If the streams of a stored policy have snapshots, UPGRADE fails with INVALIDARG and names that policy, " +
-				"unless you add FORCE.",
+			"UPGRADE to format 8 also lets each MAXAGE delete the [snapshots](../guides/aggregates.md#snapshots) of expired " +
+				"events. If the streams of a stored policy have snapshots, the command fails with INVALIDARG and names that " +
+				"policy, unless you add FORCE.",
 			"ACCEPT-CLOCK ends [a pause of retention](../operating/troubleshooting.md#wrong-clocks) by declaring that the " +
 				"clock is correct. Retention policies then delete the events that are too old by this clock. The command is safe " +
 				"to repeat. It fails with UNAVAILABLE unless the clocks of a majority of each bucket's voters agree.",

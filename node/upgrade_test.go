@@ -85,6 +85,7 @@ func TestUpgrade_NeedsForceIfSnapshotsWillExpire(t *testing.T) {
 	for policies, want := range map[string]string{
 		"PREFIX a- MAXAGE 60000":                                    "INVALIDARG",
 		"STREAM a-1 MAXAGE 60000":                                   "INVALIDARG",
+		"STREAM {Shop}events-1 MAXAGE 60000":                        "",
 		"PREFIX {Shop} MAXAGE 60000":                                "",
 		"PREFIX {Shop}events- MAXAGE 60000":                         "INVALIDARG",
 		"PREFIX a- MAXAGE 60000; PREFIX snapshot-{a- MAXAGE 120000": "INVALIDARG",
@@ -94,7 +95,7 @@ func TestUpgrade_NeedsForceIfSnapshotsWillExpire(t *testing.T) {
 		t.Run(policies, func(t *testing.T) {
 			c, _ := openUpgraded(t, 2, 0)
 			c.want("", "EAPPEND snapshot-{a-1} Snapshot")
-			c.want("", "EAPPEND {Shop}snapshots-1 Saved METADATA 1")
+			c.want("", "EAPPEND {Shop}snapshots-10 Saved METADATA 1")
 			for policy := range strings.SplitSeq(policies, "; ") {
 				c.want("", "EKEEP "+policy)
 			}

@@ -69,7 +69,8 @@ func (r *Router) checkExpiringSnapshots(k *await.Task, f *deleting) error {
 		"if a snapshot is the only copy of a state", event.ErrInvalid, describeFirst(expiring))
 }
 
-// letsSnapshotsExpire says whether the streams of a policy may have snapshots that no policy deletes as early so far.
+// letsSnapshotsExpire says whether the streams of a policy may have snapshots, unless these have a MAXAGE of their
+// own that is no higher.
 func (r *Router) letsSnapshotsExpire(
 	k *await.Task, rule event.Rule, all []event.ShownRule,
 ) (isFound bool, err error) {
@@ -78,7 +79,8 @@ func (r *Router) letsSnapshotsExpire(
 	}
 	for _, prefix := range deletion.SnapshotPrefixes(rule) {
 		expiresAlready := slices.ContainsFunc(all, func(own event.ShownRule) bool {
-			return own.MaxAge > 0 && own.MaxAge <= rule.MaxAge && own.AppliesTo(prefix) && (rule.Exact || !own.Exact)
+			isForAll := own.Complete && own.AppliesTo(prefix) && (rule.Exact || !own.Exact)
+			return isForAll && own.MaxAge > 0 && own.MaxAge <= rule.MaxAge
 		})
 		if expiresAlready {
 			continue
@@ -86,7 +88,7 @@ func (r *Router) letsSnapshotsExpire(
 		for range r.askEverywhere(k, event.Selection{Kind: event.ListStreams, Prefix: prefix, Limit: 1}) {
 			l := k.Next().(*replica.Lookup)
 			err = cmp.Or(err, l.Err)
-			isFound = isFound || len(l.Streams) > 0
+			isFound = isFound || len(l.Streams) > 0 && (!rule.Exact || l.Streams[0].Stream.ID == prefix)
 		}
 		if isFound || err != nil {
 			break
