@@ -126,11 +126,13 @@ func TestErase_KeepsTheOnlyCopyOfAnotherStreamsState(t *testing.T) {
 
 		storeSnapshots()
 		c.want("", "ETRIM "+other+" MAXLEN 1")
-		c.want("INVALIDARG", "ETRIM "+erased+" MAXLEN 0 ERASE")
+		c.want("INVALIDARG", "ETRIM "+erased+" MINVERSION 0 ERASE") // the first step of a forget
+		refusal := c.want("INVALIDARG", "ETRIM "+erased+" MAXLEN 0 ERASE").Text()
 		c.wantNames(erased, []string{"Changed"})
 		c.wantNames("snapshot-{a}", []string{"Snapshot", "Snapshot"})
 
-		c.want("", "ETRIM snapshot-{a} MAXLEN 0 ERASE")
+		_, remedy, _ := strings.Cut(refusal, "first send ")
+		c.want("", strings.ReplaceAll(remedy, `"`, ""))
 		c.want("", "ETRIM "+erased+" MAXLEN 0 ERASE")
 		c.wantNames(erased, nil)
 	}

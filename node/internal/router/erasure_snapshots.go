@@ -2,7 +2,6 @@ package router
 
 import (
 	"errors"
-	"fmt"
 
 	"sierradb/core/deletion"
 	"sierradb/core/event"
@@ -17,6 +16,9 @@ import (
 
 // eraseWithSnapshots stores the record of an erasure in a stream, and erases the stream's snapshots.
 func (r *Router) eraseWithSnapshots(k *await.Task, f *deleting, record *deletion.Record, stream event.StreamKey) error {
+	if err := r.checkSharedSnapshots(k, f.Deletion.Partition, stream); err != nil {
+		return err
+	}
 	t := record.Transaction(event.PartitionID(r.o.Partitions))
 	var snapshots []deletion.First
 	for _, id := range deletion.SnapshotsOf(stream.ID) {
@@ -29,84 +31,58 @@ func (r *Router) eraseWithSnapshots(k *await.Task, f *deleting, record *deletion
 		// A stream that will be spared needs this note, too, because its first snapshot may be under way.
 		t.Events = append(t.Events, event.NewEvent{Stream: deletion.ErasuresOf(key).ID, Name: "erased"})
 	}
-	if err := r.eraseSnapshots(k, f, stream, snapshots); err != nil {
+	if err := r.eraseSnapshots(k, f, snapshots); err != nil {
 		return err
 	}
 	r.appendOwn(k.Env, f, t, r.Bucket(f.Deletion.Partition))
 	if err := f.awaitRecords(k); err != nil {
 		return err
 	}
-	return r.eraseSnapshots(k, f, stream, snapshots)
+	return r.eraseSnapshots(k, f, snapshots)
 }
 
-// readSnapshots gives a check as many events of a stream as it needs, from the version last on.
-func (r *Router) readSnapshots(k *await.Task, s *deletion.First, last uint64, check *snapshotCheck) error {
+// isSpared says whether an erasure leaves a stream alone, although its id is that of the erased stream's snapshots. It
+// judges the events up to the version last.
+func (r *Router) isSpared(k *await.Task, s *deletion.First, last uint64) (bool, error) {
 	// The stream's last events may be erased, or may be those by which a program makes the clients ignore the snapshots.
 	// So the stream is read backwards until a snapshot is found, which is nearly always on the first page.
+	var check foreignCheck
 	page := event.Selection{
 		Kind: event.ScanStream, Partition: s.Partition, Stream: s.Stream, To: last, Limit: firstPage, Reverse: true,
 	}
 	for {
-		q := &event.Query{Sink: check, Selection: page}
+		q := &event.Query{Sink: &check, Selection: page}
 		err := r.awaitQuery(k, q)
 		if errors.Is(err, event.ErrCorrupt) { // that must not prevent an erasure, so the events so far decide, or the id
-			return nil
+			return check.isForeign(), nil
 		}
 		if err != nil || check.hasSnapshot || !q.More || check.oldest == 0 {
-			return err
+			return check.isForeign(), err
 		}
 		page.To, page.Limit = uint64(check.oldest)-1, laterPages
 	}
 }
 
-// The events in the pages of that read. The first page has all snapshots that a client would load.
+// The events in the pages of that read.
 const firstPage, laterPages = 8, 1000
 
-// A snapshotCheck is a sink that finds out what a stream with the id of an erased stream's snapshots holds.
-type snapshotCheck struct {
-	other string // a second stream whose snapshots have that id, as for a and {a}, or ""
-
-	hasForeign, hasSnapshot, hasSnapshotOfOther bool
-	oldest                                      event.Version // of the events so far
+// A foreignCheck is a sink that applies [deletion.IsForeign].
+type foreignCheck struct {
+	hasForeign, hasSnapshot bool
+	oldest                  event.Version // of the events so far
 }
 
-func newSnapshotCheck(snapshots, erased string) *snapshotCheck {
-	var c snapshotCheck
-	for _, source := range deletion.SourcesOf(snapshots) {
-		if source != erased {
-			c.other = source
-		}
-	}
-	return &c
-}
-
-// isForeign says whether the erasure has to leave the stream alone.
-func (c *snapshotCheck) isForeign() bool { return c.hasForeign && !c.hasSnapshot }
+func (c *foreignCheck) isForeign() bool { return c.hasForeign && !c.hasSnapshot }
 
 // Event takes the events of the stream, from the last one on.
-func (c *snapshotCheck) Event(ev *event.Event) bool {
+func (c *foreignCheck) Event(ev *event.Event) bool {
 	c.oldest = ev.Version
 	if deletion.IsForeign(ev.Stream, ev.Name, ev.Metadata, ev.Payload) {
 		c.hasForeign = true
 	} else if len(ev.Payload) > 0 { // a notice or an erased event shows nothing
 		c.hasSnapshot = true
-		c.hasSnapshotOfOther = c.hasSnapshotOfOther || c.other != "" && deletion.IsSnapshotOf(ev.Metadata, c.other)
 	}
 	return true
-}
-
-// checkOtherSource refuses to erase snapshots among which is the only copy of another stream's state. That of a stream
-// without any event is of no use, because a load needs the last event that its snapshot covers.
-func (r *Router) checkOtherSource(k *await.Task, s *deletion.First, other string) error {
-	stream := event.StreamKey{Key: s.Stream.Key, ID: other}
-	ends := event.Selection{Kind: event.LastVersion, Partition: s.Partition, Stream: stream}
-	l := r.awaitLookup(k, ends, r.Bucket(s.Partition))
-	if l.Err != nil || !l.Found || l.First == 0 || l.First > l.Last {
-		return l.Err
-	}
-	return fmt.Errorf("%w: the erasure would destroy the only copy of the state of the trimmed stream %q, whose "+
-		"snapshots are in %q, too: if that state may go, erase these snapshots by ETRIM with MAXLEN 0 ERASE, and repeat "+
-		"the command", event.ErrInvalid, other, s.Stream.ID)
 }
 
 // eraseTrimmed erases the trimmed events of a spared stream. They can't be read, so snapshots may be among them, which
@@ -124,7 +100,7 @@ func (r *Router) eraseTrimmed(k *await.Task, f *deleting, s *deletion.First) err
 
 // eraseSnapshots erases some streams to their ends, if they have grown beyond the given versions and are not spared.
 // It updates these versions.
-func (r *Router) eraseSnapshots(k *await.Task, f *deleting, of event.StreamKey, snapshots []deletion.First) error {
+func (r *Router) eraseSnapshots(k *await.Task, f *deleting, snapshots []deletion.First) error {
 	for i := range snapshots {
 		s := &snapshots[i]
 		bucket := r.Bucket(s.Partition)
@@ -136,13 +112,9 @@ func (r *Router) eraseSnapshots(k *await.Task, f *deleting, of event.StreamKey, 
 		if !l.Found || next <= s.Version {
 			continue
 		}
-		check := newSnapshotCheck(s.Stream.ID, of.ID)
-		err := r.readSnapshots(k, s, l.Last, check)
-		isSpared := check.isForeign()
+		isSpared, err := r.isSpared(k, s, l.Last)
 		if err == nil && isSpared {
 			err = r.eraseTrimmed(k, f, s)
-		} else if err == nil && check.hasSnapshotOfOther {
-			err = r.checkOtherSource(k, s, check.other)
 		}
 		if err != nil {
 			return err

@@ -64,7 +64,7 @@ func (r *Router) checkExpiringSnapshots(k *await.Task, f *deleting) error {
 		return nil
 	}
 	k.Hooks.Sometimes("router: upgrade refused for snapshots")
-	return fmt.Errorf("%w: STRICT: from format 8 on, a MAXAGE also deletes the snapshots of expired events, and the "+
+	return fmt.Errorf("%w: from format 8 on, a MAXAGE also deletes the snapshots of expired events, and the "+
 		"streams of a policy have snapshots; that policy is %s: add FORCE to let them expire, or replace MAXAGE by MAXLEN "+
 		"if a snapshot is the only copy of a state", event.ErrInvalid, describeFirst(expiring))
 }
