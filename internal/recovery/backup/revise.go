@@ -50,9 +50,9 @@ type Revised struct {
 	// CutsFinal says that the source has an erasure or a purge record behind that moment. No later undo may then take
 	// content from its archive.
 	CutsFinal bool
-	// ExpiresSnapshots is a policy that has spared some snapshots at that moment, which is before the upgrade to format
-	// 8, and will delete them in the new store. It is nil if there is none.
-	ExpiresSnapshots *event.Rule
+	// UndoesUpgrade says that the new store has the format of that moment, because a MAXAGE of that moment would delete
+	// snapshots in the source's format.
+	UndoesUpgrade bool
 }
 
 // Reviewed is a record, and what becomes of it.

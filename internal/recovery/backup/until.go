@@ -46,11 +46,13 @@ func (p *Plan) planUntil(logs []*revision, u *Until) error {
 	p.Revised.TickIsTime = m.tickIsTime
 	p.until = m.time
 	groups := make([]groupsAtEnd, len(logs))
+	format, mayExpire := segment.FormatMin, false
 	for i, r := range logs {
 		c := &cutter{revision: r, moment: m, report: p.Revised}
 		if err := c.cut(); err != nil {
 			return err
 		}
+		format = max(format, c.format)
 		splitTime := r.source.splitTime()
 		if c.cutsSplit || splitTime > 0 && m.time < splitTime {
 			return splitError(logs)
@@ -58,13 +60,18 @@ func (p *Plan) planUntil(logs []*revision, u *Until) error {
 		err := r.review(p.Revised, func(ev *event.Event, _ event.Place, _ uint64, _ int64) {
 			if !r.isOfClient(ev) {
 				groups[i].take(ev)
-			} else if c.lastUpgrade > c.end.index && p.Identity.Format >= segment.Format8 {
-				c.noteExpiringSnapshot(ev)
+			} else if c.format < segment.Format8 {
+				mayExpire = mayExpire || c.isSnapshotUnderAge(ev)
 			}
 		})
 		if err != nil {
 			return err
 		}
+	}
+	// Snapshots expire from format 8 on, and only the upgrade asks whether they may (decision 0360).
+	if mayExpire && format < p.Identity.Format {
+		p.Identity.Format = format
+		p.Revised.UndoesUpgrade = true
 	}
 	if p.Buckets != p.Identity.Buckets {
 		return nil // another number of buckets leaves out all groups
@@ -88,9 +95,11 @@ type cutter struct {
 	isLate  bool                                 // an entry behind the end so far came after the moment
 	isOver  bool                                 // the end is final
 
-	cutsSplit   bool   // the log ends before the marker of a split
-	lastUpgrade uint64 // the entry of the source's last upgrade record
-	lastFinal   uint64 // the entry of the source's last erasure or purge record
+	format     segment.StoreFormat // that the entries up to the end need
+	seenFormat segment.StoreFormat // that all entries so far need
+
+	cutsSplit bool   // the log ends before the marker of a split
+	lastFinal uint64 // the entry of the source's last erasure or purge record
 }
 
 func (c *cutter) cut() error {
@@ -139,18 +148,12 @@ func (c *cutter) cut() error {
 	return nil
 }
 
-// noteExpiringSnapshot takes an event of a log that ends before an upgrade, although the new store has the format of
-// that upgrade. Nobody may have agreed that a policy of that time deletes snapshots (decision 0360).
-func (c *cutter) noteExpiringSnapshot(ev *event.Event) {
+// isSnapshotUnderAge says whether an event may be a snapshot of a stream that has a MAXAGE at the end of the log.
+func (c *cutter) isSnapshotUnderAge(ev *event.Event) bool {
 	sources := deletion.SourcesOf(ev.Stream)
-	if len(sources) == 0 || c.report.ExpiresSnapshots != nil {
-		return
-	}
-	for _, rule := range c.kept.Rules() {
-		if rule.MaxAge > 0 && slices.ContainsFunc(sources, rule.AppliesTo) && !rule.AppliesTo(ev.Stream) {
-			c.report.ExpiresSnapshots = &rule
-		}
-	}
+	return len(sources) > 0 && slices.ContainsFunc(c.kept.Rules(), func(rule event.Rule) bool {
+		return rule.MaxAge > 0 && slices.ContainsFunc(sources, rule.AppliesTo)
+	})
 }
 
 // isFinal says whether a record is a trim or an expiry that no restore undoes.
@@ -266,9 +269,6 @@ func (c *cutter) take(at event.Place, f *segment.Frame, body *segment.Body) erro
 			if c.source.isPurged(&record, at) {
 				r.Verdict = SparedPurged
 			}
-			if record.Kind == deletion.Upgrade {
-				c.lastUpgrade = f.Entry.Index
-			}
 			c.takeRecord(r)
 		} else {
 			c.isLate = c.isLate || time > c.time-groupsEarlier
@@ -285,10 +285,11 @@ func (c *cutter) take(at event.Place, f *segment.Frame, body *segment.Body) erro
 		c.isLate = false
 		c.cutsSplit = c.isOver
 	}
+	c.seenFormat = max(c.seenFormat, segment.FormatOf(f.Entry))
 	if c.isLate || c.isOver {
 		return nil
 	}
-	c.end = endAt(at, f)
+	c.end, c.format = endAt(at, f), c.seenFormat
 	for i := range c.pending {
 		c.kept.Apply(&c.pending[i].Record)
 	}

@@ -330,8 +330,7 @@ func (c *restoreCall) planRestore(from []string, searches bool) (*backup.Plan, e
 		return nil, c.advice(err)
 	}
 	c.warnOfRevision(p)
-	losses := slices.Concat(c.lossesOfOlderSources(sources, p), c.lossesOfMoment(p), c.lossesOfBuckets(sources, p),
-		lossesOfUpgrade(p))
+	losses := slices.Concat(c.lossesOfOlderSources(sources, p), c.lossesOfMoment(p), c.lossesOfBuckets(sources, p))
 	return p, c.refuseLosses(losses, c.acceptLoss)
 }
 

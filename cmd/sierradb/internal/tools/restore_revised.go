@@ -247,20 +247,14 @@ func (c *restoreCall) warnOfRevision(p *backup.Plan) {
 	if c.undo != nil && p.Revised.JustBefore != nil {
 		c.warnf("%s", describeMissed(p.Revised.JustBefore))
 	}
+	if p.Revised != nil && p.Revised.UndoesUpgrade {
+		c.warnf("the new store has format %d, as at that moment, so that no MAXAGE deletes snapshots unasked: send "+
+			"ECLUSTER UPGRADE again", p.Identity.Format)
+	}
 	if p.Revised != nil && p.Revised.TickIsTime && c.until.Before == nil {
 		c.warnf("no event has a commit time, so ticks are taken for the time of day. If a node's clock was ever ahead, " +
 			"the database ends too early: check its last event, or use --before")
 	}
-}
-
-// lossesOfUpgrade names a policy that the restore takes from before ECLUSTER UPGRADE into a store of format 8.
-func lossesOfUpgrade(p *backup.Plan) []string {
-	if p.Revised == nil || p.Revised.ExpiresSnapshots == nil {
-		return nil
-	}
-	return []string{fmt.Sprintf("the moment is before ECLUSTER UPGRADE, but the new store has format 8, in which the "+
-		"policy %s also deletes snapshots: if one is the only copy of a state, start the server with "+
-		"--set keep.paused=true, and replace that MAXAGE", p.Revised.ExpiresSnapshots.Words())}
 }
 
 // lossesOfMoment names the backups that may end before the time of --until, while others go on.

@@ -220,7 +220,7 @@ func TestRestore_UntilDropsGroupWithoutProgress(t *testing.T) {
 	}
 }
 
-func TestRestore_BeforeTheUpgradeAsksWhetherSnapshotsMayExpire(t *testing.T) {
+func TestRestore_BeforeTheUpgradeLetsNoSnapshotExpire(t *testing.T) {
 	t.Chdir(t.TempDir())
 	withServer(t, "data", 1, func(string, *node.DB, *client.Client) {})
 	fs, err := openDir("data")
@@ -242,11 +242,20 @@ func TestRestore_BeforeTheUpgradeAsksWhetherSnapshotsMayExpire(t *testing.T) {
 		ask(t, c, "ECLUSTER", "UPGRADE", "FORCE")
 		ask(t, c, "EAPPEND", "order-1", "Sent")
 		after = eventID(t, ask(t, c, "EAPPEND", "order-1", "Returned"))
+		ask(t, c, "ECLUSTER", "UPGRADE")
+		ask(t, c, "EERASE", withoutSnapshot) // the restore appends this record again
 	})
-	wantRun(t, "restore --before "+before+" data refused", cmdline.ExitError, `"order-" MAXAGE 60000000 also deletes`)
-	succeeds(t, "restore --before "+before+" --accept-loss data accepted")
+	wantRun(t, "restore --before "+before+" data before", cmdline.ExitOK, "send ECLUSTER UPGRADE again")
 	succeeds(t, "restore --before "+withoutSnapshot+" data earlier")
 	succeeds(t, "restore --before "+after+" data later")
+	for dir, want := range map[string]string{"before": "format 7", "earlier": "format 8", "later": "format 8"} {
+		succeeds(t, "verify --dir "+dir)
+		withServer(t, dir, 1, func(_ string, _ *node.DB, c *client.Client) {
+			if state := ask(t, c, "ECLUSTER").Elems[0].Text(); !strings.Contains(state, want) {
+				t.Errorf("%s lacks %s: %s", dir, want, state)
+			}
+		})
+	}
 }
 
 func TestRestore_PolicyOfAllBucketsIsOneLine(t *testing.T) {
