@@ -46,13 +46,13 @@ func (p *Plan) planUntil(logs []*revision, u *Until) error {
 	p.Revised.TickIsTime = m.tickIsTime
 	p.until = m.time
 	groups := make([]groupsAtEnd, len(logs))
-	format, mayExpire := segment.FormatMin, false
+	format, isUpgraded, mayExpire := segment.FormatMin, false, false
 	for i, r := range logs {
 		c := &cutter{revision: r, moment: m, report: p.Revised}
 		if err := c.cut(); err != nil {
 			return err
 		}
-		format = max(format, c.format)
+		format, isUpgraded = max(format, c.format), isUpgraded || c.isUpgraded
 		splitTime := r.source.splitTime()
 		if c.cutsSplit || splitTime > 0 && m.time < splitTime {
 			return splitError(logs)
@@ -69,7 +69,7 @@ func (p *Plan) planUntil(logs []*revision, u *Until) error {
 		}
 	}
 	// Snapshots expire from format 8 on, and only the upgrade asks whether they may (decision 0360).
-	if mayExpire && format < p.Identity.Format {
+	if mayExpire && isUpgraded && format < p.Identity.Format {
 		p.Identity.Format = format
 		p.Revised.UndoesUpgrade = true
 	}
@@ -97,6 +97,9 @@ type cutter struct {
 
 	format     segment.StoreFormat // that the entries up to the end need
 	seenFormat segment.StoreFormat // that all entries so far need
+	// isUpgraded says that the source has an upgrade to format 8. A store that began in that format may have no entry
+	// that needs it.
+	isUpgraded bool
 
 	cutsSplit bool   // the log ends before the marker of a split
 	lastFinal uint64 // the entry of the source's last erasure or purge record
@@ -148,11 +151,12 @@ func (c *cutter) cut() error {
 	return nil
 }
 
-// isSnapshotUnderAge says whether an event may be a snapshot of a stream that has a MAXAGE at the end of the log.
+// isSnapshotUnderAge says whether an event may be a snapshot that expires only with its events, under a MAXAGE at
+// the end of the log.
 func (c *cutter) isSnapshotUnderAge(ev *event.Event) bool {
 	sources := deletion.SourcesOf(ev.Stream)
 	return len(sources) > 0 && slices.ContainsFunc(c.kept.Rules(), func(rule event.Rule) bool {
-		return rule.MaxAge > 0 && slices.ContainsFunc(sources, rule.AppliesTo)
+		return rule.MaxAge > 0 && slices.ContainsFunc(sources, rule.AppliesTo) && !rule.AppliesTo(ev.Stream)
 	})
 }
 
@@ -269,6 +273,7 @@ func (c *cutter) take(at event.Place, f *segment.Frame, body *segment.Body) erro
 			if c.source.isPurged(&record, at) {
 				r.Verdict = SparedPurged
 			}
+			c.isUpgraded = c.isUpgraded || record.Kind == deletion.Upgrade && segment.FormatOf(f.Entry) >= segment.Format8
 			c.takeRecord(r)
 		} else {
 			c.isLate = c.isLate || time > c.time-groupsEarlier

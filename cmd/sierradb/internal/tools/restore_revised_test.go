@@ -1,6 +1,7 @@
 package tools
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -235,6 +236,7 @@ func TestRestore_BeforeTheUpgradeLetsNoSnapshotExpire(t *testing.T) {
 	var withoutSnapshot, before, after string
 	withServer(t, "data", 1, func(_ string, _ *node.DB, c *client.Client) {
 		ask(t, c, "EKEEP", "PREFIX", "order-", "MAXAGE", "60000000")
+		secret := eventID(t, ask(t, c, "EAPPEND", "user-1", "Registered"))
 		ask(t, c, "EAPPEND", "order-1", "Placed")
 		withoutSnapshot = eventID(t, ask(t, c, "EAPPEND", "order-1", "Paid"))
 		ask(t, c, "EAPPEND", "snapshot-{order-1}", "Snapshot")
@@ -243,14 +245,18 @@ func TestRestore_BeforeTheUpgradeLetsNoSnapshotExpire(t *testing.T) {
 		ask(t, c, "EAPPEND", "order-1", "Sent")
 		after = eventID(t, ask(t, c, "EAPPEND", "order-1", "Returned"))
 		ask(t, c, "ECLUSTER", "UPGRADE")
-		ask(t, c, "EERASE", withoutSnapshot) // the restore appends this record again
+		ask(t, c, "EERASE", secret) // the restore appends this record again
 	})
 	wantRun(t, "restore --before "+before+" data before", cmdline.ExitOK, "send ECLUSTER UPGRADE again")
 	succeeds(t, "restore --before "+withoutSnapshot+" data earlier")
 	succeeds(t, "restore --before "+after+" data later")
-	for dir, want := range map[string]string{"before": "format 7", "earlier": "format 8", "later": "format 8"} {
+	succeeds(t, "restore --set bucket.count=2 --before "+after+" --accept-loss data rebuilt") // no entry needs format 8
+	succeeds(t, "restore --before "+before+" rebuilt again")
+	for dir, want := range map[string]string{
+		"before": "format 7", "earlier": "format 8", "later": "format 8", "again": "format 8",
+	} {
 		succeeds(t, "verify --dir "+dir)
-		withServer(t, dir, 1, func(_ string, _ *node.DB, c *client.Client) {
+		withServer(t, dir, cmp.Or(map[string]int{"again": 2}[dir], 1), func(_ string, _ *node.DB, c *client.Client) {
 			if state := ask(t, c, "ECLUSTER").Elems[0].Text(); !strings.Contains(state, want) {
 				t.Errorf("%s lacks %s: %s", dir, want, state)
 			}
