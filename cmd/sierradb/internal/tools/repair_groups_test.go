@@ -42,14 +42,16 @@ func TestRepair_AcceptedLossOfABatch(t *testing.T) {
 		}
 		serve(func(c *client.Client) {
 			ask(t, c, "EGROUP", "CREATE", "idle", "FROM", "0")
-			ask(t, c, "EGROUP", "CREATE", "busy", "FROM", "0")
 			ask(t, c, "EAPPEND", "order-1", "Placed")
 			work(c, "idle", "Placed")
 		})
 		data, err := os.ReadFile(segment)
 		must(t, err)
 		at := bytes.LastIndex(data, []byte(progress.Stream+progress.EventName))
-		serve(func(c *client.Client) { work(c, "busy", "Placed") })
+		serve(func(c *client.Client) {
+			ask(t, c, "EGROUP", "CREATE", "busy", "FROM", "0") // only now, so that the last batch was that of idle
+			work(c, "busy", "Placed")
+		})
 		serve(func(c *client.Client) { ask(t, c, "EAPPEND", "order-1", "Paid") })
 
 		data, err = os.ReadFile(segment)
