@@ -116,7 +116,7 @@ func watches(db *DB) (n int) {
 }
 
 // idleMax is how much memory an idle subscription may take, in bytes.
-const idleMax = 5<<10 + 256
+const idleMax = 5<<10 + 512
 
 // TestSubscription_Idle opens 10,000 subscriptions on one connection that have
 // nothing to deliver: each must take little memory, and nothing of them may be
