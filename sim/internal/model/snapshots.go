@@ -118,8 +118,8 @@ func (b *BucketLog) ExpiresSnapshots(stream string, fits func(event.Rule) bool) 
 	return false
 }
 
-// SnapshotUnderAge returns a snapshot that only the MAXAGE of its events would let expire, or nil. Both the snapshot and
-// the policy are from before a step.
+// SnapshotUnderAge returns a snapshot that only the MAXAGE of its events would let expire, or nil. Both the snapshot
+// and the policy are from before a step.
 func (m *Model) SnapshotUnderAge(step uint64) *Record {
 	for _, b := range m.Buckets {
 		for r := range b.Events {

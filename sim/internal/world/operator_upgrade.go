@@ -127,13 +127,13 @@ func (u *Upgrader) explainsRefusal(o *Order) bool {
 
 // checkKeepsSnapshots takes an upgrade that has succeeded without FORCE. Corruption may hide streams from a node.
 func (u *Upgrader) checkKeepsSnapshots() {
-	if u.Model.SkipsAfterLoss() || slices.ContainsFunc(u.w.Machines, (*Machine).wasCorrupt) {
+	u.Checked("upgrade")
+	r := u.Model.SnapshotUnderAge(u.sentAt)
+	if r == nil || u.Model.SkipsAfterLoss() ||
+		slices.ContainsFunc(u.w.Machines, (*Machine).wasCorrupt) && u.Excuse("events in a corrupt range") {
 		return
 	}
-	u.Checked("upgrade")
-	if r := u.Model.SnapshotUnderAge(u.sentAt); r != nil {
-		u.w.Violate(model.Violated("upgrade", "ECLUSTER UPGRADE succeeds without FORCE, and will let %s expire", r))
-	}
+	u.w.Violate(model.Violated("upgrade", "ECLUSTER UPGRADE succeeds without FORCE, and will let %s expire", r))
 }
 
 // checkFormat takes the format of a node that has started, or has raised its store.

@@ -10,8 +10,8 @@ import (
 	"sierradb/internal/recovery/archive/archivetest"
 )
 
-// timeForget returns how much virtual time it takes to forget a new stream.
-func (r *run) timeForget(db *client.Client, stream string) time.Duration {
+// timeErasure returns how much virtual time it takes to forget a new stream.
+func (r *run) timeErasure(db *client.Client, stream string) time.Duration {
 	r.Helper()
 	began := time.Now()
 	_, err := db.Append(r.Context(), client.NewEvent{Stream: stream, Name: "Registered"})
@@ -22,19 +22,19 @@ func (r *run) timeForget(db *client.Client, stream string) time.Duration {
 }
 
 // A new store has no earlier upload to wait for. After a restart, the former process may have one under way.
-func TestArchive_ForgetWaitsOnlyAfterARestart(t *testing.T) {
+func TestArchive_ErasureWaitsOnlyAfterARestart(t *testing.T) {
 	const interval = 5 * time.Second
 	settleTime := time.Duration(archive.SettleTime(actor.Instant(interval)))
 	warmCompressor(t)
 	eachSeed(t, func(r *run) {
 		c := newCluster(r, 1)
 		c.options.Archive, c.options.ArchiveInterval = new(archivetest.Memory), interval
-		if took := r.timeForget(c.start().client("first"), "user-1"); took > settleTime/4 {
+		if took := r.timeErasure(c.start().client("first"), "user-1"); took > settleTime/4 {
 			r.Errorf("a new store takes %v to forget", took)
 		}
 		pick(r, (*machine).stop, (*machine).kill)(c.machines[0])
 		c.boot(c.machines...)
-		if took := r.timeForget(c.client("second"), "user-2"); took < settleTime {
+		if took := r.timeErasure(c.client("second"), "user-2"); took < settleTime {
 			r.Errorf("after a restart, the store takes only %v to forget", took)
 		}
 	})
