@@ -171,6 +171,16 @@ func (b *BucketLog) landTime(records []*Record) {
 	}
 }
 
+// redoTimes computes the commit times anew, because records of time may have been lost with the end of the log.
+func (b *BucketLog) redoTimes() {
+	b.held = false
+	for _, e := range b.Entries {
+		if len(e.Records) > 0 {
+			b.landTime(e.Records)
+		}
+	}
+}
+
 // kindOf returns the kind of the record that an event is, "" if it is none.
 func kindOf(r *Record) deletion.Kind {
 	if r.Append != nil || !deletion.IsRecord(&r.Event) {

@@ -107,3 +107,15 @@ func TestCheck_Compacted(t *testing.T) {
 	f(func(d *vfs.Mem, f vfs.File) []error { return []error{f.Close(), d.Remove("left")} }, "D11 swept")
 	f(func(d *vfs.Mem, _ vfs.File) []error { return []error{d.Remove("left"), d.SyncDir(".")} }, "D11 swept")
 }
+
+func TestModel_LostHoldNoLongerOpensCommitTimes(t *testing.T) {
+	m, _ := withSecrets(t)
+	WantBroken(t, m.Record(4, deletion.Record{Kind: deletion.Hold}), "")
+	m.World.Model.LoseFrom(0, 3)
+	m.Index, m.World.Model.Buckets[0].Nodes[0].Next = 3, 4
+	ap := m.Wants("a")
+	m.Land(5, ap)
+	if r := ap.Landed[0]; r.Commit != r.Stored {
+		t.Errorf("the commit time is %d, want the stored time %d", r.Commit, r.Stored)
+	}
+}
