@@ -7,6 +7,8 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/bucket"
+	"sierradb/core/deletion"
+	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/sim/mutants"
 	"sierradb/vfs"
@@ -293,5 +295,28 @@ func TestNoteSynced_OnlyWithOtherVoters(t *testing.T) {
 	b, before := open(t, fs), fs.Image()
 	if err := b.NoteSynced(); err != nil || fs.Image() != before {
 		t.Errorf("raft.state has changed, or the note fails: %v", err)
+	}
+}
+
+// A start that fails may be repeated, and then find corruption. So it must not mark raft.state as closed in good order.
+func TestOpen_FailedStartIsNoOrderlyClose(t *testing.T) {
+	for n := 1; ; n++ {
+		disk := vfs.NewMem(vfs.MemOptions{})
+		b, _ := follower(t, disk, 1, 4)
+		record := (&deletion.Record{Kind: deletion.Applied}).Transaction(partitions) // a start reads it last
+		data := segment.CommitTime{Stored: 1}.AppendBody(nil, &record, 0, []event.Assigned{{ID: record.ID}}, 5, 1)
+		must(t, b.Append([]segment.Entry{{Kind: segment.Transaction, Term: 3, Index: 5, Data: data}}))
+		syncAll(t, disk, b)
+		must(t, b.NoteSyncedAndCommit(5))
+		disk.Kill()
+		var ops opLog
+		_, err := bucket.Open(vfs.Inject(disk, vfs.All(vfs.On().Nth(n, vfs.Verdict{Err: vfs.ErrIO}), &ops)), dir, ofThree())
+		if err == nil && len(ops) < n {
+			return
+		}
+		slots := segment.DecodeSlots(stateSeed, healthy(disk.ReadFile(state)))
+		if slots[slots.Newest()].State.Mark == ofThree().Marks.Closed {
+			t.Errorf("after operation %d has failed with %v, raft.state has the closed mark", n, err)
+		}
 	}
 }
