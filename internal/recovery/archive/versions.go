@@ -52,6 +52,9 @@ func (s *Shipper) noteVersions(v *Visit) {
 		return
 	}
 	asked := askedIn(v.Log)
+	// A check takes its segments from the current pieces. A lost piece may have an old version, too.
+	last, _ := s.pieces.whole()
+	knowsSegments := last.Last >= s.saved.Index
 	for in := range scopes {
 		c := &s.versions.checks[in]
 		proved, _ := s.proveCurrent(v, in)
@@ -63,7 +66,7 @@ func (s *Shipper) noteVersions(v *Visit) {
 		switch {
 		case c.through <= s.versions.clean[in]:
 			*c = versionCheck{}
-		case c.due == nil && c.through <= deletion.Mark(proved):
+		case c.due == nil && c.through <= deletion.Mark(proved) && knowsSegments:
 			s.beginVersionCheck(v.Log, in)
 		}
 	}

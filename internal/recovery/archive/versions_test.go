@@ -111,6 +111,25 @@ func TestVersions_ErasureWaitsForEachRight(t *testing.T) {
 	l.wantErased(0, true, 0)
 }
 
+func TestVersions_LostPiecesHideNoOldVersion(t *testing.T) {
+	l := versionedLedger(t, segment.Format8)
+	l.erase(0)
+	l.run(rigSoon)
+	isPiece := func(v archive.Version) bool { return strings.Contains(v.Name, "/log/") }
+	dir := path.Dir(l.store.versions[slices.IndexFunc(l.store.versions, isPiece)].Name) + "/"
+	names, _ := l.store.List(dir)
+	for _, name := range names {
+		_ = l.store.Delete(dir + name)
+	}
+	l.run(rigListEvery)
+	if p := l.progress.Proof; l.versionsWith(0) == 0 || p.Erased >= uint64(l.events[0].erasedBy) {
+		t.Fatalf("the proof is %+v beside %d versions with the erased event", p, l.versionsWith(0))
+	}
+	l.askFor(deletion.PurgeErased)
+	l.run(rigCheckEvery + rigSoon)
+	l.wantErased(0, true, 0)
+}
+
 func TestVersions_OutageProvesNothing(t *testing.T) {
 	l := versionedLedger(t, segment.Format8)
 	l.store.fail("list versions", "/log/", errors.New("the listing can't be parsed"))
