@@ -175,6 +175,34 @@ func TestPage_EndLost(t *testing.T) {
 	}
 }
 
+// A trimmed event with an id does not show that no corrupt event has that id, too.
+func TestGet_TrimmedEventHidesNoCorruption(t *testing.T) {
+	dir, o := t.TempDir(), Options{Buckets: 1, Partitions: 1}
+	db, err := Open(dir, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := connect(t, db)
+	id := textOf(c.do("EAPPEND", "old", "Happened"), "event_id")
+	c.do("ETRIM", "old", "MAXLEN", "0")
+	c.do("EAPPEND", "new", "Happened", "PAYLOAD", strings.Repeat("p", 100))
+	if err := db.Close(); err != nil {
+		t.Fatal(err)
+	}
+	corruptEnd(t, filepath.Join(dir, "buckets/00000/0000000001.seg"))
+	names, _ := filepath.Glob(filepath.Join(dir, "buckets/00000/*[0-9].idx"))
+	for _, name := range names {
+		if err := os.Remove(name); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if db, err = Open(dir, o); err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	connect(t, db).want("READERR", "EGET "+id)
+}
+
 // TestPage_IndexCorrupt: a read that comes to a corrupt index file has that made anew.
 func TestPage_IndexCorrupt(t *testing.T) {
 	dir := t.TempDir()

@@ -494,16 +494,14 @@ func (r *Router) finishSearch(env *actor.Env, q *activeQuery) {
 			q.Err = err
 			return
 		}
-		if !q.wants(&ev) {
+		if !q.wants(&ev) { // a later partition may have the id, too, or a corrupt range
 			q.passOver(&ev)
-		}
-		if !q.wants(&ev) && int(ev.Partition)+1 < r.o.Partitions { // a later partition may have the id, too
 			*l = replica.Lookup{Owner: q, Selection: l.Selection, AllPartitions: true, Positions: l.Positions}
 			l.Partition, q.unanswered = ev.Partition+1, 1
 			r.sendLookup(env, l, event.BucketID(b))
 			return
 		}
-		if q.wants(&ev) && (found == nil || ev.Partition < q.foundIn) {
+		if found == nil || ev.Partition < q.foundIn {
 			found, q.foundIn = l.Positions, ev.Partition
 		}
 	}
