@@ -1,6 +1,7 @@
 package model
 
 import (
+	"encoding/json"
 	"math"
 	"slices"
 	"strings"
@@ -21,13 +22,12 @@ func SnapshotsOf(stream event.StreamKey) event.StreamKey {
 	return event.StreamKey{Key: stream.Key, ID: "snapshot-{" + stream.ID + "}"}
 }
 
-// SnapshotMetadata at the end of an event's metadata makes the event a snapshot, whatever its name is.
-const SnapshotMetadata = `"revision":"1"}`
-
 // MaySpare says whether a stream of snapshots has an event that is no snapshot, so that the server may leave it alone.
 func (m *Model) MaySpare(snapshots event.StreamKey) bool {
 	return slices.ContainsFunc(m.recordsOfStream(snapshots), func(r *Record) bool {
-		return r.Name != "Reset" && !strings.HasSuffix(string(r.Metadata), SnapshotMetadata)
+		var fields map[string]json.RawMessage // a retry with other content may have broken the JSON
+		hasRevision := json.Unmarshal(r.Metadata, &fields) == nil && fields["revision"] != nil
+		return r.Name != "Reset" && !hasRevision
 	})
 }
 

@@ -131,9 +131,9 @@ func (g *Gen) AppendAndRefused(bucket int) []*Request {
 func (g *Gen) AppendTo(stream string, expected event.Expected) *Request {
 	ev := event.NewEvent{Stream: stream, Expected: expected}
 	if strings.HasPrefix(stream, "snapshot-") {
-		// The search for deleted bytes needs a unique beginning.
+		// The revision makes the event a snapshot. The search for deleted bytes needs a unique beginning.
 		unique := base64.RawURLEncoding.EncodeToString(binary.LittleEndian.AppendUint64(nil, g.Uint64()))
-		ev.Metadata = []byte(`{"` + unique + `":0,` + model.SnapshotMetadata)
+		ev.Metadata = []byte(`{"` + unique + `":0,"revision":"1"}`)
 	}
 	ap := g.World.Model.Register(&model.Append{Key: model.HomeOf(stream), Events: []event.NewEvent{ev}})
 	ap.Events[0].Name = plan.EventName(ap.N, 0)
