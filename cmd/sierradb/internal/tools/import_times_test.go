@@ -101,10 +101,15 @@ func TestImport_ShowsOnlyStoredLinesAsDone(t *testing.T) {
 		name: "import", args: []string{"events.jsonl"}, stderr: t.Output(), stdout: &cmdline.Output{To: io.Discard},
 		meter: newMeter(io.Discard, "import"),
 	}}}
+	db := importClient(t, addr) // the import would report a reader with another name
 	m, storedAtEnd := call.meter, -1
 	m.now = func() time.Time { // the meter asks after each step
 		if m.name == "import" && m.total > 0 && m.done >= m.total && storedAtEnd < 0 {
-			storedAtEnd = len(exported(t, addr))
+			storedAtEnd = 0
+			for _, err := range db.Follow(t.Context(), client.All().UntilEnd(), client.Start) {
+				must(t, err)
+				storedAtEnd++
+			}
 		}
 		return time.Time{}
 	}
