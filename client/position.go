@@ -29,7 +29,7 @@ const (
 )
 
 // Since returns the position before the events that were stored at a time or later. Events without a commit time go
-// by their timestamps: if clients set some that do not ascend, it is one of the places where they pass that time.
+// by their timestamps: if these are far out of order, it is one of the places where they pass that time.
 func Since(t time.Time) string { return sinceBegins + strconv.FormatInt(max(0, t.UnixMilli()), 10) }
 
 // isOpen says whether the node has yet to tell which place a position stands for.

@@ -7,52 +7,89 @@ import (
 	"sierradb/internal/base/bisect"
 )
 
+// skewEvents is about how many events Before looks back, because the clocks of writers differ. The bucket does nothing
+// else meanwhile.
+const skewEvents = 1000
+
 // Before returns the place behind the applied transactions that are older than a time in milliseconds. Commit times
 // decide if any is older. Otherwise the transactions without one, which begin the log, count by the latest of their
-// timestamps. It halves the log, so if timestamps don't ascend, it is one of the places where an older transaction is
-// followed by one that is not. Lost entries between the two come behind the place: the reader has to hear of them.
+// timestamps. It halves the log, so if timestamps are further out of order than it looks back, it is one of the places
+// where an older transaction is followed by one that is not. Lost entries between the two come behind the place: the
+// reader has to hear of them.
 func (b *Bucket) Before(millis int64) (event.Place, error) {
-	older, stored, err := b.lastOlder(millis, withoutTimestamps)
-	if stored == 0 && older != (event.Place{}) {
-		older, _, err = b.lastOlder(millis, (*segment.Body).Latest)
+	older, err := b.lastOlder(millis, b.applied+1, withoutTimestamps)
+	if err != nil || older.stored != 0 || older.index == 0 {
+		return older.behind, err
 	}
-	return older, err
+	if older, err = b.lastOlder(millis, b.applied+1, (*segment.Body).Latest); err != nil {
+		return event.Place{}, err
+	}
+	newer, err := b.firstNewerBefore(older, millis)
+	if newer != 0 {
+		older, err = b.lastOlder(millis, newer, (*segment.Body).Latest)
+	}
+	return older.behind, err
+}
+
+// firstNewerBefore returns the first entry shortly before a transaction that is not older than a time, or 0. It takes
+// those entries to have as many events as that transaction.
+func (b *Bucket) firstNewerBefore(older olderTransaction, millis int64) (uint64, error) {
+	entries := uint64(max(1, skewEvents/max(1, older.events)))
+	for next := max(older.index, entries+1) - entries; ; {
+		i, body, _, err := b.firstTransaction(next, older.index)
+		if err != nil || i >= older.index {
+			return 0, err
+		}
+		if body.Latest() >= millis {
+			return i, nil
+		}
+		next = i + 1
+	}
 }
 
 // StoredBefore is Before by commit times alone, which clients can't choose. Transactions without a commit time count as
 // being as old as the first transaction that has one.
 func (b *Bucket) StoredBefore(millis int64) (event.Place, error) {
-	older, stored, err := b.lastOlder(millis, withoutTimestamps)
-	if stored == 0 {
-		older = event.Place{}
+	older, err := b.lastOlder(millis, b.applied+1, withoutTimestamps)
+	if older.stored == 0 {
+		return event.Place{}, err
 	}
-	return older, err
+	return older.behind, err
 }
 
 // withoutTimestamps lets a transaction without a commit time count as older than any time.
 func withoutTimestamps(*segment.Body) int64 { return 0 }
 
-// lastOlder returns the place behind the last transaction that is older than a time, and that transaction's stored
-// time. guess returns the time of a transaction without a commit time.
-func (b *Bucket) lastOlder(millis int64, guess func(*segment.Body) int64) (older event.Place, stored int64, _ error) {
-	for lo, hi := uint64(1), b.applied+1; lo < hi; {
+// An olderTransaction is what lastOlder finds. It is zero if no transaction is older.
+type olderTransaction struct {
+	index  uint64
+	behind event.Place
+	stored int64
+	events int
+}
+
+// lastOlder returns the last transaction before the entry end that is older than a time. guess returns the time of a
+// transaction without a commit time.
+func (b *Bucket) lastOlder(millis int64, end uint64, guess func(*segment.Body) int64) (olderTransaction, error) {
+	var older olderTransaction
+	for lo, hi := uint64(1), end; lo < hi; {
 		mid := bisect.Pivot(lo, hi)
 		i, body, behind, err := b.firstTransaction(mid, hi)
 		if err != nil {
-			return event.Place{}, 0, err
+			return olderTransaction{}, err
 		}
 		at := b.Timeline().Time(deletion.MarkOf(behind), body.Stored)
 		if i < hi && body.Stored == 0 {
 			at = guess(&body)
 		}
 		if i < hi && at < millis {
-			older, stored = behind, body.Stored
+			older = olderTransaction{index: i, behind: behind, stored: body.Stored, events: body.Count}
 			lo = i + 1
 		} else {
 			hi = mid
 		}
 	}
-	return older, stored, nil
+	return older, nil
 }
 
 // firstTransaction returns the first entry from lo on that has events and is not lost, its body, and the place behind

@@ -1,6 +1,8 @@
 package bucket_test
 
 import (
+	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"sierradb/core/event"
@@ -41,5 +43,25 @@ func TestBefore_CommitTimesOutweighEarlierTimestamps(t *testing.T) {
 	f.commit(txn, segment.CommitTime{Stored: committed})
 	if got, err := f.Before(wanted); got.Offset != f.End().Offset || err != nil {
 		t.Fatalf("the search ends at %v, but the log, which is older, at %v: %v", got, f.End(), err)
+	}
+}
+
+func TestBefore_SkipsNoEventOfWritersWhoseClocksDiffer(t *testing.T) {
+	const count, step, skew = 300, 500, 59_000
+	f := newDeletingLog(t)
+	random := rand.New(rand.NewPCG(1, 0))
+	var times []int64
+	places := []event.Place{f.End()}
+	for i := range int64(count) {
+		times = append(times, 1+i*step+random.Int64N(skew))
+		f.commit(event.Transaction{Key: keyOf("a").Key, Partition: 1,
+			Events: []event.NewEvent{{Stream: "a", Name: "n", Timestamp: times[i]}}}, segment.CommitTime{})
+		places = append(places, f.End())
+	}
+	for _, wanted := range times {
+		first := slices.IndexFunc(times, func(millis int64) bool { return millis >= wanted })
+		if got, err := f.Before(wanted); got.Offset != places[first].Offset || err != nil {
+			t.Fatalf("the search for %d ends at %v, want %v before event %d: %v", wanted, got, places[first], first, err)
+		}
 	}
 }
