@@ -7,9 +7,15 @@ import (
 	"sierradb/internal/base/bisect"
 )
 
-// skewEvents is about how many events Before looks back, because the clocks of writers differ. The bucket does nothing
-// else meanwhile.
-const skewEvents = 1000
+// Before looks back, because the clocks of writers differ. It does so for about this many events or bytes, whichever
+// comes first, because the bucket does nothing else meanwhile.
+const (
+	skewEvents = 1000
+	skewBytes  = 4 << 20
+)
+
+// skewStep is how many entries Before steps back at most. Entries are cheap to find only in ascending order.
+const skewStep = 64
 
 // Before returns the place behind the applied transactions that are older than a time in milliseconds. Commit times
 // decide if any is older. Otherwise the transactions without one, which begin the log, count by the latest of their
@@ -24,27 +30,32 @@ func (b *Bucket) Before(millis int64) (event.Place, error) {
 	if older, err = b.lastOlder(millis, b.applied+1, (*segment.Body).Latest); err != nil {
 		return event.Place{}, err
 	}
-	newer, err := b.firstNewerBefore(older, millis)
+	newer, err := b.firstNewerBefore(older.index, millis)
 	if newer != 0 {
 		older, err = b.lastOlder(millis, newer, (*segment.Body).Latest)
 	}
 	return older.behind, err
 }
 
-// firstNewerBefore returns the first entry shortly before a transaction that is not older than a time, or 0. It takes
-// those entries to have as many events as that transaction.
-func (b *Bucket) firstNewerBefore(older olderTransaction, millis int64) (uint64, error) {
-	entries := uint64(max(1, skewEvents/max(1, older.events)))
-	for next := max(older.index, entries+1) - entries; ; {
-		i, body, _, err := b.firstTransaction(next, older.index)
-		if err != nil || i >= older.index {
-			return 0, err
+// firstNewerBefore returns the first entry shortly before end that is not older than a time, or 0.
+func (b *Bucket) firstNewerBefore(end uint64, millis int64) (first uint64, _ error) {
+	events, bytes := 0, 0
+	for step := uint64(1); end > 1 && events < skewEvents && bytes < skewBytes; step = min(2*step, skewStep) {
+		begin := end - min(step, end-1)
+		for next := begin; next < end; next++ {
+			i, body, _, err := b.firstTransaction(next, next+1)
+			if err != nil {
+				return 0, err
+			}
+			events += max(1, body.Count)
+			bytes += body.Size()
+			if i == next && body.Latest() >= millis && (first == 0 || i < first) {
+				first = i
+			}
 		}
-		if body.Latest() >= millis {
-			return i, nil
-		}
-		next = i + 1
+		end = begin
 	}
+	return first, nil
 }
 
 // StoredBefore is Before by commit times alone, which clients can't choose. Transactions without a commit time count as
@@ -65,7 +76,6 @@ type olderTransaction struct {
 	index  uint64
 	behind event.Place
 	stored int64
-	events int
 }
 
 // lastOlder returns the last transaction before the entry end that is older than a time. guess returns the time of a
@@ -83,7 +93,7 @@ func (b *Bucket) lastOlder(millis int64, end uint64, guess func(*segment.Body) i
 			at = guess(&body)
 		}
 		if i < hi && at < millis {
-			older = olderTransaction{index: i, behind: behind, stored: body.Stored, events: body.Count}
+			older = olderTransaction{index: i, behind: behind, stored: body.Stored}
 			lo = i + 1
 		} else {
 			hi = mid

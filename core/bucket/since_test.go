@@ -54,8 +54,11 @@ func TestBefore_SkipsNoEventOfWritersWhoseClocksDiffer(t *testing.T) {
 	places := []event.Place{f.End()}
 	for i := range int64(count) {
 		times = append(times, 1+i*step+random.Int64N(skew))
-		f.commit(event.Transaction{Key: keyOf("a").Key, Partition: 1,
-			Events: []event.NewEvent{{Stream: "a", Name: "n", Timestamp: times[i]}}}, segment.CommitTime{})
+		events := []event.NewEvent{{Stream: "a", Name: "n", Timestamp: times[i]}}
+		if i%40 == 0 {
+			events = slices.Repeat(events, 100)
+		}
+		f.commit(event.Transaction{Key: keyOf("a").Key, Partition: 1, Events: events}, segment.CommitTime{})
 		places = append(places, f.End())
 	}
 	for _, wanted := range times {

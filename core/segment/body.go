@@ -381,6 +381,9 @@ func (h *eventHead) findTags(data []byte) error {
 	return nil
 }
 
+// Size returns the bytes of the encoded body.
+func (b *Body) Size() int { return len(b.data) }
+
 // Next sets ev to the next event, or returns false if there is none. ev aliases the entry's
 // data, which must not be modified while ev is in use.
 func (b *Body) Next(ev *event.Event) bool {
