@@ -71,8 +71,8 @@ const noteTime = "FROM TIME starts at the first event that was stored at or afte
 	"refused, because it is probably in seconds.\n\n" +
 	"A bucket may begin with events that have no commit time, such as those that were [imported into an empty " +
 	"store](../guides/import-export.md#file-format). If the given time is not after the bucket's first commit time, " +
-	"the node looks for the start among these events by their timestamps. These may be out of order by about " +
-	"1,000 events or 4 MiB of the bucket. If they are further out of order, the read may miss some of these " +
+	"the node looks for the start among these events by their timestamps. These may be out of order by a minute, but " +
+	"at most by 1,000 events or 4 MiB of the bucket. If they are further out of order, the read may miss some of these " +
 	"events."
 
 var filterWords = Keywords{"PREFIX", "EVENTS", "TAG", "OR"}

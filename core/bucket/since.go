@@ -7,9 +7,10 @@ import (
 	"sierradb/internal/base/bisect"
 )
 
-// Before looks back, because the clocks of writers differ. It does so for about this many events or bytes, whichever
-// comes first, because the bucket does nothing else meanwhile.
+// Before looks back, because the clocks of writers differ. It stops at about the first of these limits, because the
+// bucket does nothing else meanwhile.
 const (
+	skewMillis = 60_000
 	skewEvents = 1000
 	skewBytes  = 4 << 20
 )
@@ -39,8 +40,8 @@ func (b *Bucket) Before(millis int64) (event.Place, error) {
 
 // firstNewerBefore returns the first entry shortly before end that is not older than a time, or 0.
 func (b *Bucket) firstNewerBefore(end uint64, millis int64) (first uint64, _ error) {
-	events, bytes := 0, 0
-	for step := uint64(1); end > 1 && events < skewEvents && bytes < skewBytes; step = min(2*step, skewStep) {
+	events, bytes, isNear := 0, 0, true
+	for step := uint64(1); end > 1 && isNear && events < skewEvents && bytes < skewBytes; step = min(2*step, skewStep) {
 		begin := end - min(step, end-1)
 		for next := begin; next < end; next++ {
 			i, body, _, err := b.firstTransaction(next, next+1)
@@ -48,8 +49,13 @@ func (b *Bucket) firstNewerBefore(end uint64, millis int64) (first uint64, _ err
 				return 0, err
 			}
 			events += max(1, body.Count)
+			if i != next {
+				continue
+			}
 			bytes += body.Size()
-			if i == next && body.Latest() >= millis && (first == 0 || i < first) {
+			latest := body.Latest()
+			isNear = isNear && latest >= millis-skewMillis
+			if latest >= millis && (first == 0 || i < first) {
 				first = i
 			}
 		}
