@@ -132,6 +132,7 @@ func (t *table) restore(k *await.Task, p *group.Progress, dueHead event.DueKey) 
 	p, isMoved := t.applyMove(p)
 	var g *group.Group
 	if p != nil {
+		t.readLateReasons(k, p)
 		g = group.Resume(o, p)
 	} else {
 		g = group.New(o, t.def.Start[t.opts.Bucket])

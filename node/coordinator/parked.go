@@ -1,6 +1,8 @@
 package coordinator
 
 import (
+	"slices"
+
 	"sierradb/core/event"
 	"sierradb/core/group"
 	"sierradb/node/internal/await"
@@ -40,6 +42,18 @@ func (t *table) readRecentParked(k *await.Task, g *group.Group) {
 		if records, _ := t.readParked(k, numbers.From, n); len(records) == n {
 			g.Remember(records)
 		}
+	}
+}
+
+// readLateReasons completes a progress by the reasons that were stored and recorded after it. An error is ignored: the
+// list then lacks these reasons until the group has found the records.
+func (t *table) readLateReasons(k *await.Task, p *group.Progress) {
+	if !slices.ContainsFunc(p.Parking, func(record group.Parked) bool { return record.Reason == 0 }) {
+		return
+	}
+	records, _ := t.readParked(k, p.Recorded, len(p.Parking))
+	for i := range min(len(records), len(p.Parking)) {
+		p.Parking[i].Reason = records[i].Reason
 	}
 }
 

@@ -232,3 +232,37 @@ func TestReasons_EachGetsAllItsTries(t *testing.T) {
 		}
 	}
 }
+
+// TestParked_NextLeaderListsTheStoredReason: the last progress is older than the reason and the record.
+func TestParked_NextLeaderListsTheStoredReason(t *testing.T) {
+	r := newRig(t)
+	fail := about(wire.OpFail, r.deal(0, 1, 2)[0])
+	fail.Park, fail.Reason = true, "no mailbox"
+	isSaved, isRecorded := false, false
+	r.intercept = func(m actor.Tell) bool {
+		switch appendedName(m) {
+		case "reason":
+			if !isSaved {
+				a := m.Ev.Body.(*event.Append)
+				a.Err = event.ErrBusy
+				reply := actor.Event{From: m.To, Kind: event.AppendReply, Body: a}
+				r.mail = append(r.mail, actor.Tell{To: m.Ev.From, Ev: reply})
+				return true
+			}
+		case "parked":
+			isRecorded = true
+		case "batch":
+			isSaved = true
+			return isRecorded
+		}
+		return false
+	}
+	r.ask(fail)
+	r.pass(2 * saveEvery)
+	r.startCoordinator(ID(0))
+	r.hold(func(m actor.Tell) bool { return appendedName(m) != "" })
+	got := r.ask(wire.GroupAsk{Op: wire.OpParked, Count: 10}).Answer.Dealt
+	if len(got) != 1 || got[0].Reason != fail.Reason {
+		t.Errorf("the next leader lists %+v", got)
+	}
+}
