@@ -38,7 +38,7 @@ func (b *Bucket) Before(millis int64) (event.Place, error) {
 	return older.behind, err
 }
 
-// firstNewerBefore returns the first entry shortly before end that is not older than a time, or 0.
+// firstNewerBefore returns the first entry shortly before end that has a time or a slightly later one, or 0.
 func (b *Bucket) firstNewerBefore(end uint64, millis int64) (first uint64, _ error) {
 	events, bytes, isNear := 0, 0, true
 	for step := uint64(1); end > 1 && isNear && events < skewEvents && bytes < skewBytes; step = min(2*step, skewStep) {
@@ -55,7 +55,8 @@ func (b *Bucket) firstNewerBefore(end uint64, millis int64) (first uint64, _ err
 			bytes += body.Size()
 			latest := body.Latest()
 			isNear = isNear && latest >= millis-skewMillis
-			if latest >= millis && (first == 0 || i < first) {
+			isNewer := latest >= millis && latest < millis+skewMillis
+			if isNewer && (first == 0 || i < first) {
 				first = i
 			}
 		}

@@ -68,3 +68,16 @@ func TestBefore_SkipsNoEventOfWritersWhoseClocksDiffer(t *testing.T) {
 		}
 	}
 }
+
+// An erased event counts as the end of its day, which must not move the start.
+func TestBefore_LooksBackOnlyForSkewedClocks(t *testing.T) {
+	const early, wanted, far = 1000, 2000, 3_600_000
+	f := newDeletingLog(t)
+	for _, millis := range slices.Concat([]int64{far}, slices.Repeat([]int64{early}, 20)) {
+		f.commit(event.Transaction{Key: keyOf("a").Key, Partition: 1,
+			Events: []event.NewEvent{{Stream: "a", Name: "n", Timestamp: millis}}}, segment.CommitTime{})
+	}
+	if got, err := f.Before(wanted); got.Offset != f.End().Offset || err != nil {
+		t.Fatalf("the search ends at %v, want the end of the log, %v: %v", got, f.End(), err)
+	}
+}
